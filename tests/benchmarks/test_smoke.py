@@ -1,9 +1,12 @@
 """Every benchmark runs at its smoke size and says what it measured."""
 
 import json
+import os
 import re
+import signal
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -14,10 +17,6 @@ NAMES = sorted(
     for path in ROOT.glob("benchmarks/*/*.py")
     if path.parent.name != "harness"
 )
-CAMPAIGNS = re.compile(
-    r"simulation\.(cluster|events|operators|python_pods|skipped_time)|failover|fairness|against_peers"
-)
-"""Benchmarks that take a quarter of a minute or more even at their smoke size."""
 
 
 def test_the_manual_names_benchmarks_that_exist() -> None:
@@ -27,17 +26,47 @@ def test_the_manual_names_benchmarks_that_exist() -> None:
     assert named <= set(NAMES)
 
 
-@pytest.mark.real_time
-@pytest.mark.parametrize(
-    "name", [pytest.param(n, marks=pytest.mark.system) if CAMPAIGNS.search(n) else n for n in NAMES]
-)
-def test_a_benchmark_reports_its_figures(name: str) -> None:
-    command = [sys.executable, "-m", name, "--smoke", "--json"]
-    done = subprocess.run(
-        command, cwd=ROOT, capture_output=True, text=True, timeout=500, check=False
+@pytest.fixture(scope="module")
+def exit_code_of() -> Iterator[Callable[..., int]]:
+    """Give a function that sends a line to the fork server. A timeout ends that server."""
+    servers: list[subprocess.Popen[str]] = []
+
+    def stop(server: subprocess.Popen[str]) -> None:
+        with server:
+            os.killpg(server.pid, signal.SIGKILL)
+
+    def run(*words: object) -> int:
+        server = servers.pop() if servers else start_fork_server()
+        assert server.stdout
+        try:
+            print(json.dumps(list(map(str, words))), file=server.stdin, flush=True)
+            code = int(server.stdout.readline())
+        except BaseException:
+            stop(server)
+            raise
+        servers.append(server)
+        return code
+
+    yield run
+    for server in servers:
+        server.communicate()
+
+
+def start_fork_server() -> subprocess.Popen[str]:
+    command, pipe = [sys.executable, "-m", "tests.benchmarks.fork_server"], subprocess.PIPE
+    return subprocess.Popen(
+        command, cwd=ROOT, stdin=pipe, stdout=pipe, text=True, start_new_session=True
     )
-    assert done.returncode == 0, done.stderr
-    records = [json.loads(line) for line in done.stdout.splitlines()]
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("name", NAMES)
+def test_a_benchmark_reports_its_figures(
+    name: str, exit_code_of: Callable[..., int], tmp_path: Path
+) -> None:
+    stdout, stderr = tmp_path / "stdout", tmp_path / "stderr"
+    assert exit_code_of(stdout, stderr, name, "--smoke", "--json") == 0, stderr.read_text("utf-8")
+    records = [json.loads(line) for line in stdout.read_text("utf-8").splitlines()]
     assert records
     for record in records:
         assert record["machine"]

@@ -8,6 +8,8 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 
+pytestmark = pytest.mark.system
+
 FOLDER = Path(__file__).parents[2] / "examples" / "chaos"
 LINES = (FOLDER / "README.md").read_text("utf-8").splitlines()
 COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.startswith("kube-")}
@@ -21,13 +23,7 @@ OUTPUT = {
 }
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=[pytest.mark.system] * (name == "zone-outage"))
-        for name in COMMANDS | OUTPUT
-    ],
-)
+@pytest.mark.parametrize("name", COMMANDS | OUTPUT)
 def test_the_broken_version_fails_and_the_fixed_one_passes(name, monkeypatch):
     monkeypatch.chdir(FOLDER)
     command = COMMANDS[name].removeprefix("kube-actors ") + " --masters 1 --no-shrink"

@@ -28,6 +28,7 @@ def run(*command: str) -> str:
     return done.stdout
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 @pytest.mark.parametrize("name", sorted(SAYS))
 def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
@@ -35,6 +36,7 @@ def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
     assert [text for text in SAYS[name] if text not in said] == []
 
 
+@pytest.mark.system
 def test_the_chaos_test_passes_on_both_loops() -> None:
     said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "chaos_test.py"))
     assert "2 passed" in said
@@ -46,6 +48,7 @@ def test_an_outage_tells_two_operators_apart() -> None:
     assert "2 passed" in said
 
 
+@pytest.mark.system
 def test_a_lost_answer_tells_two_operators_apart() -> None:
     said = run(
         "-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "lost_answer_test.py")

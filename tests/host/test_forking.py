@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.system
+
 PRELUDE = """
 import asyncio, os, socket, sys, anyio
 from kube_actors import Cluster

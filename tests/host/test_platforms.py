@@ -59,6 +59,7 @@ def output_of(command: list[str]) -> list[str]:
     return done.stdout.splitlines()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("platform", "fully_synced"), [("macos", "yes"), ("windows", "None")])
 def test_a_cluster_keeps_its_pods_on_disk(platform: str, fully_synced: str, tmp_path: Path) -> None:
     locked, phase, rejection, synced = output_of(on(platform, ON_DISK, tmp_path))
@@ -67,6 +68,7 @@ def test_a_cluster_keeps_its_pods_on_disk(platform: str, fully_synced: str, tmp_
     assert "--runtime simulated" in rejection
 
 
+@pytest.mark.system
 def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -> None:
     options = ("--runtime=simulated", "--masters=1", "--nodes=1", "--listen=127.0.0.1:0")
     command = on("windows", COMMAND, "up", *options, f"--kubeconfig={tmp_path / 'config'}")
@@ -79,6 +81,7 @@ def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -
     assert (up.returncode, rest.splitlines()[-1]) == (0, "stopped")
 
 
+@pytest.mark.system
 def test_every_module_imports_unless_it_only_runs_on_linux() -> None:
     code = """
 import importlib, pathlib
@@ -93,6 +96,7 @@ for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
     assert [line for line in failures if not line.startswith(LINUX_ONLY)] == []
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "line",
     [
@@ -107,6 +111,7 @@ def test_a_command_that_cannot_work_names_the_platform_that_it_needs(line: str) 
     assert (done.returncode, "Linux" in done.stderr) == (2, True), done.stderr
 
 
+@pytest.mark.system
 def test_run_falls_back_to_simulated_pods_and_returns_the_exit_code() -> None:
     command = on("windows", COMMAND, "run", "--", "sh", "-c", 'test -f "$KUBECONFIG" && exit 7')
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
@@ -125,6 +130,7 @@ def test_the_demo_passes_with_coroutine_pods(
     assert "Every step passed" in output
 
 
+@pytest.mark.system
 def test_a_campaign_runs_and_writes_its_report(tmp_path: Path) -> None:
     options = ("--seeds=0..0", "--scenario=raft-3", f"--report={tmp_path}")
     done = subprocess.run(on("windows", COMMAND, "sim", "run", *options), cwd=ROOT, check=False)

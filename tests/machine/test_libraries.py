@@ -9,7 +9,10 @@ import pytest
 
 import kube_actors
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs fork and namespaces")
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.skipif(sys.platform != "linux", reason="needs fork and namespaces"),
+]
 PROGRAMS = Path(__file__).with_name("programs")
 WORKLOAD = """
 apiVersion: v1
@@ -42,8 +45,8 @@ subjects: [{kind: ServiceAccount, name: default, namespace: default}]
 """
 
 
-@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.system)])
-def replayed(request):
+@pytest.fixture
+def replayed():
     """Run commands as StatefulSets twice with one seed, and return the logs, which must match."""
 
     async def main(commands, replicas, disturb):
@@ -59,8 +62,8 @@ def replayed(request):
             await anyio.sleep(40)
             return {pod: await cluster.logs("default", pod) for pod in pods}
 
-    def run(*arguments):
-        options = {"virtual_time": True, "seed": 3, "backend": request.param}
+    def run(*arguments, backend="asyncio"):
+        options = {"virtual_time": True, "seed": 3, "backend": backend}
         first, again = (kube_actors.run(main, *arguments, **options) for _ in range(2))
         for pod, log in first.items():
             assert log.splitlines() == again[pod].splitlines()
@@ -95,7 +98,7 @@ async def isolate_the_leader(cluster, logs):
 
 
 def test_the_official_clients_leader_election_fails_over(replayed):
-    logs = replayed({"candidate": "python candidate.py"}, 2, isolate_the_leader)
+    logs = replayed({"candidate": "python candidate.py"}, 2, isolate_the_leader, backend="trio")
     assert leaders(logs) == ["candidate-0", "candidate-1"]
 
 

@@ -5,9 +5,10 @@ import select
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import execnet
@@ -30,7 +31,6 @@ from kube_actors.operators.checkpoints import Checkpoints, can_fork, worthwhile_
 from kube_actors.operators.definition import variant
 from tests.operators import widgets
 from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test
-from tests.programs import find_program
 
 pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="runs are forked only on Linux"),
@@ -70,12 +70,6 @@ def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return calls
 
 
-@pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """One for all tests, so that they share a template process."""
-    return tmp_path_factory.mktemp("checkpoints")
-
-
 def write_operator(folder: Path, start: str = "", reconcile: str = "") -> OperatorTest:
     (folder / "o.py").write_text(OPERATOR.format(start=start, reconcile=reconcile))
     program = Program(folder / "o.py", {"PYTHONPATH": str(FOLDER)})
@@ -84,11 +78,15 @@ def write_operator(folder: Path, start: str = "", reconcile: str = "") -> Operat
 
 
 def run_forked_and_from_boot(
-    test: OperatorTest, planned: Any = None
+    test: OperatorTest, planned: Any
 ) -> tuple[list[Record], list[Record], set[int]]:
-    """Return the records of forked runs, those of runs from boot, and the checkpoints that held."""
+    """Return the records of forked runs, those of runs from boot, and the checkpoints that held.
+
+    ``planned`` is the faults of each run, or a function that chooses from the possible points.
+    """
     verdict = search(test)
-    planned = planned or [[point] for point in verdict.possible]
+    if callable(planned):
+        planned = [[point] for point in planned(verdict.possible)]
     arguments = verdict.fault_free, verdict.mask
     with Checkpoints(test, *arguments, worthwhile_steps(planned)) as forks:
         records = [forks.run(test, 0, faults, *arguments) for faults in planned]
@@ -96,6 +94,7 @@ def run_forked_and_from_boot(
     return records, [run_once(test, 0, faults, *arguments) for faults in planned], usable
 
 
+@pytest.mark.system
 def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
     planned = [
         [InjectionPoint("api-status:500", 0, "list", "databases", 1)],
@@ -113,35 +112,56 @@ def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
     assert "final-state" in records[1].violations
 
 
-@pytest.mark.system
+def drawn_with(seed: int) -> Callable[[Sequence[InjectionPoint]], list[InjectionPoint]]:
+    return lambda points: Random(seed).sample(points, min(12, len(points)))
+
+
+@pytest.mark.soak
 @pytest.mark.parametrize("name", sorted(set(NAMES) - {"hot_loop"}))
-def test_every_explored_run_equals_the_run_from_boot(name: str, from_boot: list[object]) -> None:
-    records, expected, _ = run_forked_and_from_boot(example_test(name, settle_s=10))
-    assert records == expected
-    assert not from_boot
-
-
-@pytest.mark.system
-@pytest.mark.parametrize("masters", [1, 3])
-def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
-    masters: int, from_boot: list[object], monkeypatch: pytest.MonkeyPatch
+def test_forked_runs_at_new_points_equal_the_runs_from_boot(
+    name: str, from_boot: list[object], first_seed: int
 ) -> None:
-    if not (helm := find_program("helm")):
-        pytest.skip("no helm on this machine: run .ci/conda")
-    monkeypatch.setenv("PATH", str(Path(helm).parent), prepend=os.pathsep)
-    test = OperatorTest(
+    test = example_test(name, settle_s=10)
+    records, expected, _ = run_forked_and_from_boot(test, drawn_with(first_seed))
+    assert (records, from_boot) == (expected, []), f"SOAK_SEED={first_seed}"
+
+
+def with_webhooks(masters: int) -> OperatorTest:
+    return OperatorTest(
         Program(widgets.OPERATOR),
-        deployment=read_deployment(widgets.CHART, namespace="ops"),
+        deployment=read_deployment(widgets.manifests(), namespace="ops"),
         steps=[widgets.widget(size=3), widgets.widget(size=5)],
         faults=["crash-after", "kill"],
         masters=masters,
         schedules=1,
     )
-    records, expected, usable = run_forked_and_from_boot(test)
+
+
+def two_of_each_step(points: Sequence[InjectionPoint]) -> list[InjectionPoint]:
+    by_step = ([point for point in points if point.step == step] for step in (1, 2))
+    return [point for first, *_, last in by_step for point in (first, last)]
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("masters", [1, 3])
+def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
+    masters: int, from_boot: list[object]
+) -> None:
+    records, expected, usable = run_forked_and_from_boot(with_webhooks(masters), two_of_each_step)
     assert records == expected
     assert (usable, from_boot) == ({0, 1, 2}, [])
 
 
+@pytest.mark.soak
+@pytest.mark.parametrize("masters", [1, 3])
+def test_forked_runs_with_webhooks_at_new_points_equal_the_runs_from_boot(
+    masters: int, from_boot: list[object], first_seed: int
+) -> None:
+    records, expected, _ = run_forked_and_from_boot(with_webhooks(masters), drawn_with(first_seed))
+    assert (records, from_boot) == (expected, []), f"SOAK_SEED={first_seed}"
+
+
+@pytest.mark.system
 def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object]) -> None:
     reconcile = (
         "path = tempfile.gettempdir() + '/seen'; open(path, 'ab', 0).write(b'x'); "
@@ -154,13 +174,12 @@ def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object
     assert (usable, records[0].log.split()[:3]) == ({0, 2}, ["1", "2", "3"])
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("start", "reconcile"),
     [
         ("", "config_map['metadata']['labels'] = {'pid': str(os.getpid())}"),
-        pytest.param(
-            "if time.monotonic() % 4096 < 0.1: raise SystemExit", "", marks=pytest.mark.system
-        ),
+        ("if time.monotonic() % 4096 < 0.1: raise SystemExit", ""),
     ],
     ids=["does not repeat itself", "has restarted"],
 )
@@ -174,6 +193,7 @@ def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
     assert all(record.happened for record in records)
 
 
+@pytest.mark.system
 def test_run_with_other_steps_is_forked_but_one_with_another_seed_is_not(
     folder: Path, from_boot: list[object]
 ) -> None:
@@ -192,12 +212,14 @@ def test_run_with_other_steps_is_forked_but_one_with_another_seed_is_not(
     assert forked_record == run_once(other, 0, faults, None, mask, timing=timing)
 
 
+@pytest.mark.system
 def test_generated_scenarios_are_forked(folder: Path, from_boot: list[object]) -> None:
     test = OperatorTest(write_operator(folder).operator, setup=SETUP, example=RESIZE, schedules=1)
     verdict = search_scenarios(test, scenarios="delete", budget=2)
     assert (verdict.runs, verdict.missed, from_boot) == (2, 0, [])
 
 
+@pytest.mark.system
 def test_runs_fall_back_to_booting_if_the_checkpoint_process_dies(
     folder: Path, from_boot: list[object]
 ) -> None:
@@ -212,6 +234,7 @@ def test_runs_fall_back_to_booting_if_the_checkpoint_process_dies(
     assert not forks._directory.exists()
 
 
+@pytest.mark.system
 def test_unsupported_call_in_a_forked_run_is_reported_with_its_line(
     folder: Path, from_boot: list[object]
 ) -> None:
@@ -241,6 +264,7 @@ stop.set()
 """
 
 
+@pytest.mark.system
 def test_an_xdist_worker_is_forked_unless_it_has_another_thread() -> None:
     group = execnet.Group()
     try:
@@ -258,13 +282,10 @@ def processes_with(marker: bytes) -> Iterator[int]:
                 yield os.pidfd_open(int(directory.name))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("jobs", "number"),
-    [
-        (1, signal.SIGINT),
-        pytest.param(2, signal.SIGINT, marks=pytest.mark.system),
-        pytest.param(2, signal.SIGKILL, marks=pytest.mark.system),
-    ],
+    [(1, signal.SIGINT), (2, signal.SIGINT), (2, signal.SIGKILL)],
 )
 def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     tmp_path: Path, jobs: int, number: signal.Signals

@@ -8,7 +8,9 @@ from typing import Any
 
 import psutil
 import pytest
+from click.testing import CliRunner
 
+from kube_actors.cli import main
 from kube_actors.operators import Command, OperatorBroken, OperatorTest, run_once
 from tests.cluster.test_up import kube_actors
 from tests.operators.corpus import FOLDER, SETUP
@@ -22,6 +24,7 @@ done
 """
 
 
+@pytest.mark.system("kubectl")
 def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) -> None:
     before = set(psutil.Process().children(recursive=True))
     with pytest.raises(OperatorBroken, match="Map second: there is none") as broken:
@@ -42,14 +45,18 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
     assert set(psutil.Process().children(recursive=True)) <= before
 
 
-def test_a_failed_build_ends_the_command_with_its_output(tmp_path: Path) -> None:
+def test_a_failed_build_ends_the_command_with_its_output(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
     build = "expr 6000 + 7; exit 3"
-    result = kube_actors("test", "--operator", "touch started", "--build", build, cwd=tmp_path)
-    assert result.returncode == 2
+    result = CliRunner().invoke(main, ["test", "--operator", "touch started", "--build", build])
+    assert result.exit_code == 2
     assert re.search(r"(?s)--build failed with exit code 3.*6007", result.stderr)
     assert not (tmp_path / "started").exists()
 
 
+@pytest.mark.system
 def test_python_operator_runs_as_a_process_with_an_accelerated_cluster_clock() -> None:
     command = Command([sys.executable, FOLDER / "hot_loop.py"], {"MENDED": "1"}, pace=2)
     expect = "{kind: Database, status: {size: 1}}"
@@ -58,6 +65,7 @@ def test_python_operator_runs_as_a_process_with_an_accelerated_cluster_clock() -
     assert {line.user for line in record.lines} == {"system:serviceaccount:default:operator"}
 
 
+@pytest.mark.system
 def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: Path) -> None:
     scenario = ("--python", str(FOLDER / "client_half_done.py"), "--setup", str(SETUP))
     replayed = ("--schedules", "2", "--jobs", "2", "--fault", "crash-after", "--settle", "5")
@@ -70,6 +78,7 @@ def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: P
     assert shlex.split(replay) == ["test", *scenario, *replayed, "--point", "1"]
 
 
+@pytest.mark.system
 def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_path: Path) -> None:
     (tmp_path / "backups").mkdir()
     (tmp_path / "backups" / "__init__.py").write_text(
@@ -89,13 +98,23 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     [
         ((), 2, "give either --operator"),
         (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
-        (("--operator", "./nothing"), 2, "cannot be run"),
-        (("--operator", "echo A_URL is not set; false"), 2, "\nremedy: set the variable"),
+        pytest.param(("--operator", "./nothing"), 2, "cannot be run", marks=pytest.mark.system),
+        pytest.param(
+            ("--operator", "echo A_URL is not set; false"),
+            2,
+            "\nremedy: set the variable",
+            marks=pytest.mark.system,
+        ),
         (("--list",), 0, "time-travel"),
     ],
 )
 def test_command_prints_usage_errors_and_the_fault_list(
-    tmp_path: Path, arguments: tuple[str, ...], code: int, message: str
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    arguments: tuple[str, ...],
+    code: int,
+    message: str,
 ) -> None:
-    result = kube_actors("test", *arguments, cwd=tmp_path)
-    assert (result.returncode, message in result.stdout + result.stderr) == (code, True)
+    monkeypatch.chdir(tmp_path)
+    result = CliRunner().invoke(main, ["test", *arguments])
+    assert (result.exit_code, message in result.output) == (code, True), result.output

@@ -1,6 +1,7 @@
 """Each example operator's bug is found in the documented run, and its fixed version passes."""
 
 import re
+from random import Random
 
 import pytest
 
@@ -16,6 +17,7 @@ TABLE = {
 }
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: str) -> None:
     fault, invariant, run = TABLE[name]
@@ -23,7 +25,7 @@ def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: s
     (finding,) = verdict.warnings if invariant in ("idempotent", "no-leak") else verdict.findings
     assert (finding.invariant, finding.repeats) == (invariant, True)
     assert ([point.fault for point in finding.faults] or ["none"]) == [fault]
-    fixed = example_test(name, fixed=True)
+    fixed = example_test(name, fixed=True, schedules=5)
     fault_free = search(fixed)
     assert not fault_free.findings + fault_free.warnings, fault_free
     # The fixed version of this one never sends the request that the fault hit.
@@ -34,8 +36,11 @@ def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: s
     assert (injected.violations, len(injected.happened)) == ({}, len(faults))
 
 
-@pytest.mark.system
+@pytest.mark.soak
 @pytest.mark.parametrize("name", NAMES)
-def test_fixed_example_survives_every_injection_point_and_200_seeds(name: str) -> None:
-    verdict = search(example_test(name, fixed=True, schedules=5), explore=True, seeds=range(200))
-    assert not verdict.findings, verdict
+def test_fixed_example_survives_new_injection_points_and_seeds(name: str, first_seed: int) -> None:
+    fixed = example_test(name, fixed=True, schedules=5)
+    numbers = range(1, len(search(fixed).possible) + 1)
+    points = Random(first_seed).sample(numbers, min(20, len(numbers)))
+    verdict = search(fixed, explore=points, seeds=range(first_seed, first_seed + 40))
+    assert not verdict.findings, f"SOAK_SEED={first_seed}\n{verdict}"

@@ -1,10 +1,8 @@
 """Python operators in a process of their own, on virtual time."""
 
 import os
-import shutil
 import signal
 import socket
-import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -27,14 +25,9 @@ from kube_actors.operators import Program
 from kube_actors.operators.runners.network import OperatorNetwork
 from kube_actors.simulation.guest import host_guests
 from tests.machine.harness import running_timers
+from tests.programs import find_program
 
 Client = Callable[[GuestProcess, OperatorNetwork], Awaitable[None]]
-
-
-@pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """One for all tests, so that they share a template process."""
-    return tmp_path_factory.mktemp("guest")
 
 
 def run(
@@ -185,15 +178,14 @@ import unittest
         assert run(folder, text)[:3] == ["['--flag'] ['folder'] key", "set()", "token"]
 
 
-@pytest.mark.parametrize("python", ["python3.8", "python3.9", "python3.10"])
-def test_pathlib_of_an_old_python_sees_the_files(folder: Path, python: str) -> None:
-    if not shutil.which(python) or subprocess.run([python, "-V"], check=False).returncode:
-        pytest.skip(f"no {python} on the PATH")
+@pytest.mark.system("python3.8")
+def test_pathlib_of_the_oldest_python_sees_the_files(folder: Path) -> None:
     text = """
 import pathlib
 key = pathlib.Path("/no/such/folder/tls.key")
 print(key.exists(), key.read_text(), list(key.parent.iterdir()) == [key])
 """
+    python = find_program("python3.8")
     assert run(folder, text, python=python) == ["True key True", "it has exited"]
 
 

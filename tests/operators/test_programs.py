@@ -33,6 +33,7 @@ async def print_time_and_randomness() -> None:
     await asyncio.Future()
 
 
+@pytest.mark.system
 def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loop() -> None:
     before = dict(os.environ), time.monotonic, socket.socket.connect
     other, first, second = (
@@ -72,14 +73,15 @@ asyncio.new_event_loop().run_until_complete(httpx.AsyncClient().get("http://exam
 """
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("text", "message"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
 )
 def test_file_operator_runs_as_main_and_its_exit_reason_is_reported(
-    tmp_path: Path, text: str, message: str
+    folder: Path, text: str, message: str
 ) -> None:
-    (tmp_path / "o.py").write_text(text)
-    assert message in run_once(OperatorTest(Program(tmp_path / "o.py")), 0).violations["alive"].text
+    (folder / "o.py").write_text(text)
+    assert message in run_once(OperatorTest(Program(folder / "o.py")), 0).violations["alive"].text
 
 
 def test_busy_looping_operator_violates_quiescence() -> None:

@@ -26,6 +26,7 @@ from kube_actors.testing import World
 from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test
 
 
+@pytest.mark.system
 def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -> None:
     verdict = search(
         example_test("swallowed_conflict", fixed=True), explore=range(1, len(FAULTS) + 1)
@@ -34,6 +35,7 @@ def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -
     assert {point.fault for point in verdict.covered} == set(FAULTS)
 
 
+@pytest.mark.system
 def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None:
     record = run_once(
         example_test("hot_loop", fixed=True, masters=3), 0, [InjectionPoint("kill:master", 2)]
@@ -41,6 +43,7 @@ def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None
     assert (record.violations, record.happened) == ({}, {0})
 
 
+@pytest.mark.system
 def test_crash_before_drops_the_write_and_crash_after_keeps_it() -> None:
     for kind, codes in (("crash-before", [503, 201, 201]), ("crash-after", [201, 409, 201])):
         point = InjectionPoint(kind, 1, "create", "configmaps", nth=1)
@@ -50,6 +53,7 @@ def test_crash_before_drops_the_write_and_crash_after_keeps_it() -> None:
         assert record.log == ""
 
 
+@pytest.mark.system
 def test_failing_seed_is_shrunk_to_the_one_necessary_fault(tmp_path: Path) -> None:
     faulty = example_test(
         "client_half_done", settle_s=5, faults=("crash-after", "api-hold-event", "kill:master")
@@ -73,6 +77,7 @@ def test_failing_seed_is_shrunk_to_the_one_necessary_fault(tmp_path: Path) -> No
     assert ("is killed" in page, "<ins" in page, "<script" in page) == (True, True, False)
 
 
+@pytest.mark.system
 def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps() -> None:
     async def slow() -> None:
         config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a"}}
@@ -100,6 +105,7 @@ def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps(
     assert "there are 2, not 1" in str(verdict)
 
 
+@pytest.mark.system
 def test_report_redacts_secret_values(tmp_path: Path) -> None:
     secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {p: 'could not make'}"
     verdict = search(
@@ -130,6 +136,7 @@ def test_expect_always_and_finalizer_violations_are_reported(
     assert message in record.violations[invariant].text
 
 
+@pytest.mark.system
 def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
     record = run_once(example_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
@@ -173,11 +180,13 @@ def test_invalid_option_is_rejected_with_an_explanation(
         search(example_test("hot_loop", fixed=True, **options))
 
 
+@pytest.mark.system
 def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
     with pytest.raises(InvalidTest, match=r"no fault can be injected .* \(none were chosen\)"):
         search(example_test("hot_loop", fixed=True, faults=()), seeds=range(3))
 
 
+@pytest.mark.system
 @pytest.mark.world(seeds=2)
 def test_world_fixture_runs_an_operator_file(world: World) -> None:
     world.run_operator(
@@ -198,6 +207,7 @@ def test_world_fixture_runs_an_operator_file(world: World) -> None:
         )
 
 
+@pytest.mark.system
 def test_verdict_lists_unexecuted_lines_when_coverage_is_running() -> None:
     counter = coverage.Coverage(data_file=None, include=[f"{FOLDER}/*"], config_file=False)
     with counter.collect():

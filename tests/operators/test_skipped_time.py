@@ -18,7 +18,7 @@ LEASE = "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock
 def scheduler():
     if obstacle := skipping_obstacle():
         pytest.skip(obstacle)
-    return find_program("kube-scheduler") or pytest.skip("kube-scheduler is not installed")
+    return find_program("kube-scheduler")
 
 
 def remarks(record, source):
@@ -26,6 +26,7 @@ def remarks(record, source):
     return [remark.text for remark in all_remarks if remark.who == source]
 
 
+@pytest.mark.system("kube-scheduler")
 def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped(
     scheduler, tmp_path
 ):
@@ -46,6 +47,7 @@ def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped
     assert record.lasted_s > 60 + 15
 
 
+@pytest.mark.system("kube-scheduler")
 def test_idle_time_skipping_is_chosen_for_go_programs_and_exec_wrappers(scheduler, tmp_path):
     (tmp_path / "wrapper").write_text('#!/usr/bin/env bash\nexec "$MANAGER"\n')
     (tmp_path / "loop").write_text("#!/bin/sh\nwhile sleep 1; do kubectl get pods; done\n")
@@ -65,6 +67,7 @@ def test_idle_time_skipping_is_chosen_for_go_programs_and_exec_wrappers(schedule
         Command(scheduler, pace=2, skip_idle=True)
 
 
+@pytest.mark.system("kubectl")
 def test_command_falls_back_to_real_time_with_a_note_if_skipping_is_unavailable(monkeypatch):
     monkeypatch.setattr(skipping, "skipping_obstacle", lambda: "ptrace is denied")
     command = Command(f"{KUBECTL} get --raw '/api/v1/pods?watch=1'", skip_idle=True)

@@ -96,7 +96,7 @@ async def database(scope: Any, receive: Any, send: Any) -> None:
 
 
 @pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_an_operator_reaches_stand_ins_and_operands_only(tmp_path: Path, real_time: bool) -> None:
+def test_an_operator_reaches_stand_ins_and_operands_only(folder: Path, real_time: bool) -> None:
     text = """
 while call("http://db/role") != "primary":
     time.sleep(0.2)
@@ -105,28 +105,29 @@ print(call(users + "/7"), call(users, b"{}"), call(users + "/7"), call("http://i
 print(call("https://other.test/"), call("https://db:81/"))
 api(MAPS), time.sleep(999)
 """
-    operator = script(tmp_path, CALL + text)
+    operator = script(folder, CALL + text)
     if real_time:
         as_process()  # Skips the test on a machine without namespaces.
-        operator = Command([sys.executable, tmp_path / "main.py"])
+        operator = Command([sys.executable, folder / "main.py"])
     test = OperatorTest(operator, setup=DATABASE, stand_ins=USERS, images={"db": database}, **QUICK)
     assert run_once(test, 0).log == '404  {"id": 7} 501\nunreachable unreachable\n'
 
 
-def test_exec_gets_the_scripted_streams_and_exit_code(tmp_path: Path) -> None:
+def test_exec_gets_the_scripted_streams_and_exit_code(folder: Path) -> None:
     text = "time.sleep(3), print(execute('psql', 'role')), time.sleep(999)"
     rules = [
         {"command": "psql *", "pod": "db-1", "stdout": "replica"},
         {"command": "psql *", "container": "db", "stdout": "one", "stderr": "two", "exitCode": 3},
     ]
-    program = script(tmp_path, EXEC + text)
+    program = script(folder, EXEC + text)
     log = run_once(OperatorTest(program, setup=DATABASE, stand_ins={"exec": rules}, **QUICK), 0).log
     assert [part for part in (r"\x01one", r"\x02two", '"message":"3"') if part not in log] == []
 
 
-def test_fault_at_a_stand_in_call_finds_a_missing_retry(tmp_path: Path) -> None:
+@pytest.mark.system
+def test_fault_at_a_stand_in_call_finds_a_missing_retry(folder: Path) -> None:
     text = "any(polls()), call('https://idp.test/users', b'{}'), time.sleep(999)"
-    test = OperatorTest(script(tmp_path, CALL + text), steps=[ORDER], stand_ins=USERS, **QUICK)
+    test = OperatorTest(script(folder, CALL + text), steps=[ORDER], stand_ins=USERS, **QUICK)
     point = ",step=1,verb=POST,resource=stand-in,nth=1"
     verdict = search(test, inject=[f"api-status:500{point}"])
     assert [str(finding.differences[0].key) for finding in verdict.findings] == ["stand-in user"]
@@ -140,14 +141,14 @@ def test_fault_at_a_stand_in_call_finds_a_missing_retry(tmp_path: Path) -> None:
         assert (record.happened, record.violations) == ({0}, {})
 
 
-def test_the_skeleton_adds_the_unmatched_calls_without_secrets(tmp_path: Path) -> None:
+def test_the_skeleton_adds_the_unmatched_calls_without_secrets(folder: Path) -> None:
     text = """
 call("https://chat.test/hooks/hunter2-hunter2?key=1", b"{}"), call("http://localhost:8200/health")
 call("https://idp.test/users/1"), time.sleep(3), execute("login", "hunter2-hunter2")
 time.sleep(999)
 """
     secret = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {k: hunter2-hunter2}}"
-    program = script(tmp_path, CALL + EXEC + text)
+    program = script(folder, CALL + EXEC + text)
     drafted, added = draft_stand_ins(
         OperatorTest(program, setup=[DATABASE, secret], stand_ins=USERS, **QUICK)
     )

@@ -29,7 +29,8 @@ time.sleep(999)
 """
 
 
-@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
+@pytest.mark.system
+@pytest.mark.parametrize("real_time", [False, True])
 def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
 ) -> None:
@@ -50,62 +51,69 @@ def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certifica
 @pytest.mark.parametrize(
     ("text", "remedy"),
     [
-        ("import not_installed", "--interpreter"),
-        ("api(MAPS); time.sleep(3); os.environ['SHOP_URL']", "--env NAME=VALUE"),
+        pytest.param("import not_installed", "--interpreter", marks=pytest.mark.system),
+        pytest.param(
+            "api(MAPS); time.sleep(3); os.environ['SHOP_URL']",
+            "--env NAME=VALUE",
+            marks=pytest.mark.system,
+        ),
         ("api(MAPS + '/settings')", "`get configmaps default/settings` finds nothing"),
     ],
 )
 def test_a_failure_to_start_is_a_setup_error_with_a_remedy(
-    tmp_path: Path, text: str, remedy: str
+    folder: Path, text: str, remedy: str
 ) -> None:
     with pytest.raises(InvalidTest, match=f"(?s)does not start.*\nremedy: .*{remedy}"):
-        search(OperatorTest(script(tmp_path, text), steps=[ORDER], **QUICK))
+        search(OperatorTest(script(folder, text), steps=[ORDER], **QUICK))
 
 
-def test_a_crash_loop_that_a_step_causes_is_a_finding(tmp_path: Path) -> None:
+@pytest.mark.system
+def test_a_crash_loop_that_a_step_causes_is_a_finding(folder: Path) -> None:
     text = """
     if not next(polls()):
         api(MAPS, {"metadata": {"name": "certificate"}}), exit("restarting once, to use it")
     for names in polls():
         assert "order" not in names
     """
-    program = script(tmp_path, text)
+    program = script(folder, text)
     verdict = search(OperatorTest(program, steps=[ORDER], **QUICK))
     assert [finding.invariant for finding in verdict.findings] == ["alive"]
 
 
-def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(tmp_path: Path) -> None:
+def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(folder: Path) -> None:
     text = f"""
     api(MAPS), time.sleep(5)
     api("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {objects_of(CRD)[0]})
     time.sleep(999)
     """
-    record = run_once(OperatorTest(script(tmp_path, text), setup=[widget(size=1)], **QUICK), 0)
+    record = run_once(OperatorTest(script(folder, text), setup=[widget(size=1)], **QUICK), 0)
     assert [key.name for key in record.end if key.resource == "widgets"] == ["one"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("step", "violated"),
     [("wait 20s", []), ("wait configmap/late create", []), ("wait cm/other create", ["expect"])],
 )
 def test_wait_step_blocks_until_its_duration_or_condition(
-    tmp_path: Path, step: str, violated: list[str]
+    folder: Path, step: str, violated: list[str]
 ) -> None:
     text = "api(MAPS), time.sleep(20), api(MAPS, {'metadata': {'name': 'late'}}), time.sleep(999)"
-    test = OperatorTest(script(tmp_path, text), steps=[step, "delete configmap/late"], **QUICK)
+    test = OperatorTest(script(folder, text), steps=[step, "delete configmap/late"], **QUICK)
     assert list(run_once(test, 0).violations) == violated
 
 
 @pytest.mark.parametrize("step", ["wait", "wait -1", "wait soon", "wait 999h", "wait pod/a -n b"])
-def test_a_malformed_wait_step_is_rejected(tmp_path: Path, step: str) -> None:
+def test_a_malformed_wait_step_is_rejected(folder: Path, step: str) -> None:
     with pytest.raises(InvalidTest, match="say 'wait DURATION'"):
-        OperatorTest(script(tmp_path, ""), steps=[step])
+        OperatorTest(script(folder, ""), steps=[step])
 
 
-def test_an_account_that_is_too_long_for_a_certificate_uses_its_token(tmp_path):
+@pytest.mark.system
+def test_an_account_that_is_too_long_for_a_certificate_uses_its_token(folder):
     name = "node-maintenance-operator-controller-manager"
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}
-    program = script(tmp_path, "api('/api'), time.sleep(999)")
+    program = script(folder, "api('/api'), time.sleep(999)")
     test = OperatorTest(program, setup=[account], account=f"default/{name}", **QUICK)
     last = run_once(test, 0).lines[-1]
     assert (last.user, last.code) == (f"system:serviceaccount:default:{name}", 200)

@@ -60,6 +60,7 @@ def verdict_on(main: Any, **options: Any) -> Verdict:
     return search(test, **search_options)
 
 
+@pytest.mark.system
 def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         stamped = child(database, f"size-{database['spec']['size']}", "Secret")
@@ -73,6 +74,7 @@ def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
     assert "no fault was injected" in verdict.headline
 
 
+@pytest.mark.system
 def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         await client.apply(child(database, f"part-{uuid.uuid4().hex[:6]}"))
@@ -94,6 +96,7 @@ def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
     assert [warning.invariant for warning in verdict.warnings] == ["idempotent"]
 
 
+@pytest.mark.system
 def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         orphan = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kept"}}
@@ -109,6 +112,7 @@ def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> 
     assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
 
 
+@pytest.mark.system
 def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
     async def main() -> None:
         async with connect() as client:
@@ -125,6 +129,7 @@ def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
 
 
+@pytest.mark.system
 def test_race_is_reported_without_blaming_a_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         async def claim(owner: str) -> None:
@@ -153,6 +158,7 @@ def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -
     assert [point.fault for point in finding.revealed_by] == ["kill:operator"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("leaks", [False, True])
 def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> None:
     def orphan(name: str) -> Object:
@@ -173,6 +179,7 @@ def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> 
     assert warnings == (["configmaps default/settings"] if leaks else [])
 
 
+@pytest.mark.system
 def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
     due_s = inf
 
@@ -205,6 +212,7 @@ def test_unschedulable_pod_is_a_goal_finding_in_strict_mode() -> None:
     assert finding.text.startswith("pods default/server is unschedulable: 0/1 nodes")
 
 
+@pytest.mark.system
 def test_unschedulable_pod_from_the_setup_causes_no_goal_warning() -> None:
     spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
     template = {"metadata": {"labels": {"app": "a"}}, "spec": spec}
@@ -214,6 +222,7 @@ def test_unschedulable_pod_from_the_setup_causes_no_goal_warning() -> None:
     assert verdict_on(operator, setup=[SETUP, other]).warnings == []
 
 
+@pytest.mark.system
 def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
@@ -221,12 +230,14 @@ def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
     assert any("give --example" in line for line in verdict.coverage)
 
 
+@pytest.mark.system
 def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     verdict = verdict_on(polling(lambda client, database: asyncio.sleep(0)), settle_s=3)
     assert verdict.findings == []
     assert verdict.headline.endswith("but it never reached its goal")
 
 
+@pytest.mark.system
 def test_search_injects_faults_even_after_fault_free_findings() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         with suppress(StatusError):
@@ -240,14 +251,15 @@ def test_search_injects_faults_even_after_fault_free_findings() -> None:
     assert findings == [("expect", 0), ("no-secret-logged", 0), ("expect", 1)]
 
 
-def test_failed_connections_are_recorded(tmp_path: Path) -> None:
-    (tmp_path / "o.py").write_text(
+@pytest.mark.system
+def test_failed_connections_are_recorded(folder: Path) -> None:
+    (folder / "o.py").write_text(
         "import contextlib, socket\n"
         "for address in ('10.0.0.1', 443), ('127.0.0.1', 9), ('192.0.2.1', 9), ('database', 9):\n"
         "    with contextlib.suppress(OSError): socket.create_connection(address).close()\n"
         "import time; time.sleep(1e6)"
     )
-    operator = Program(tmp_path / "o.py")
+    operator = Program(folder / "o.py")
     record = run_once(OperatorTest(operator, settle_s=3), 0)
     assert [target for _, target in record.refusals] == ["127.0.0.1:9", "192.0.2.1:9", "database"]
 

@@ -1,8 +1,8 @@
 """The verdict names the true cause of an outage, and judges a remedy by running it."""
 
 import json
+import os
 import shlex
-import shutil
 from pathlib import Path
 
 import pytest
@@ -15,6 +15,7 @@ from kube_actors.cli import main
 from kube_actors.soak.experiments import combination
 from kube_actors.soak.load import Load
 from kube_actors.soak.traffic import Failure, Traffic
+from tests.programs import KUBECTL
 
 SLOW = {"simulate.kube-actors.dev/ready-s": "8"}
 PROBE = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
@@ -97,6 +98,7 @@ def test_the_causes_of_failures_under_a_rollout():
     assert 8 <= rows["recreated"].weakness.outage_s <= 11
 
 
+@pytest.mark.system
 def test_the_causes_of_outages_under_a_dead_node():
     first = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["node-1"]}]}
     preferred = {
@@ -125,6 +127,7 @@ def test_the_causes_of_outages_under_a_dead_node():
     assert rows["spread"].weakness.outage_s == 0
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("fault", [faults.Partition, faults.Pause])
 def test_the_load_meets_a_fault_of_a_pod(fault):
     result = soak.run_once(plan_of([*app("web"), *app("other")], fault("pod[app=web]"), 5), 0)
@@ -132,6 +135,7 @@ def test_the_load_meets_a_fault_of_a_pod(fault):
     assert result.traffic["service/default/other"].failed == 0
 
 
+@pytest.mark.system
 def test_counting_steady_requests_gives_the_same_figures_as_sending_them(monkeypatch):
     plan = plan_of(app("web", 2), faults.Kill("node/node-1"), 20.03)
     plan = evolve(plan, schedule=faults.Schedule([evolve(plan.schedule.entries[0], at_s=3.03)]))
@@ -172,7 +176,13 @@ time.sleep(1e6)
 """
 
 
-@pytest.mark.parametrize("bug", ["property", "linearizability", "none"])
+@pytest.mark.parametrize(
+    "bug",
+    [
+        "property",
+        *(pytest.param(bug, marks=pytest.mark.system) for bug in ("linearizability", "none")),
+    ],
+)
 def test_what_the_pods_report_is_checked(bug, tmp_path):
     manifests = app("web", container={"command": ["python", "-c", REPORTER, bug]})
     cluster = {"images": {"web": PythonImage(tmp_path)}}
@@ -187,8 +197,9 @@ def test_what_the_pods_report_is_checked(bug, tmp_path):
     assert page.count("&lt;b&gt;started") == 2  # The killed pod's log is kept.
 
 
-@pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl renders kustomizations")
+@pytest.mark.system("kubectl")
 def test_a_failure_of_the_sweep_replays_and_its_patch_cures_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     Path("app.yaml").write_text(yaml.safe_dump_all(json.loads(json.dumps(app("web", 2)))))
     Path("kustomization.yaml").write_text("resources: [app.yaml]\n")
@@ -212,7 +223,11 @@ def test_a_failure_of_the_sweep_replays_and_its_patch_cures_it(tmp_path, monkeyp
         ("--set a=b", "names none"),
         ("--config real.yaml", "needs --real-time"),
         ("--sweep-only --fault loss", "the sweep is empty"),
-        ("--no-sweep --fault pod-kill --duration 2 --max-drain 1m", "no run had a drain"),
+        pytest.param(
+            "--no-sweep --fault pod-kill --duration 2 --max-drain 1m",
+            "no run had a drain",
+            marks=pytest.mark.system,
+        ),
     ],
 )
 def test_options_that_could_have_no_effect_are_errors(flags, message, tmp_path, monkeypatch):
@@ -223,6 +238,7 @@ def test_options_that_could_have_no_effect_are_errors(flags, message, tmp_path, 
     assert (result.exit_code, message in result.output) == (2, True), result.output
 
 
+@pytest.mark.system
 def test_a_service_of_one_pod_is_not_told_to_add_replicas():
     manifests = app("db", 2, "StatefulSet")
     manifests[1]["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "db-0"}
@@ -232,6 +248,7 @@ def test_a_service_of_one_pod_is_not_told_to_add_replicas():
     assert (found.cause, found.remedy.text) == ("it selects 1 of 2 pods", "")
 
 
+@pytest.mark.system
 def test_a_bare_pod_fails_a_written_schedule_but_not_the_sweep():
     pod = {"apiVersion": "v1", "kind": "Pod", **app("web")[0]["spec"]["template"]}
     plan = plan_of(

@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -48,8 +47,8 @@ async def test_pytest_trio_gets_a_running_cluster(async_cluster: Cluster) -> Non
     await async_cluster.wait_for("node/node-1", "Ready")
 
 
-@pytest.mark.skipif(find_spec("pytest_asyncio") is None, reason="there is no pytest-asyncio")
-@pytest.mark.parametrize("mode", ["strict", pytest.param("auto", marks=pytest.mark.system)])
+@pytest.mark.system
+@pytest.mark.parametrize("mode", ["strict", "auto"])
 def test_pytest_asyncio_gets_a_cluster_and_virtual_time(mode: str, tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(WITH_PYTEST_ASYNCIO)
     command = [sys.executable, "-m", "pytest", "-q", f"--asyncio-mode={mode}", "--timeout=300"]

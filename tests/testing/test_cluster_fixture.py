@@ -56,6 +56,7 @@ def test_each_test_begins_with_what_every_cluster_has(cluster: BlockingCluster, 
     cluster.wait_for("deployment/web", "Available", timeout_s=120)
 
 
+@pytest.mark.system
 def test_everything_is_taken_back_while_controllers_are_at_work(cluster: BlockingCluster) -> None:
     before = objects(cluster)
     for _ in range(5):
@@ -84,6 +85,7 @@ def test_errors_are_those_of_the_client(cluster: BlockingCluster) -> None:
         BlockingCluster().get("pods", "x")
 
 
+@pytest.mark.system
 def test_scope_and_marker_choose(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\ncluster_scope = module\n")
     one = """
@@ -109,6 +111,7 @@ def test_scope_and_marker_choose(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess("-p", "no:cacheprovider").assert_outcomes(passed=4)
 
 
+@pytest.mark.system("kubectl")
 def test_kubectl_finds_it(kubeconfig: Path) -> None:
     kubectl = KUBECTL
     done = subprocess.run(

@@ -65,6 +65,7 @@ async def test_refused_in_async_tests(async_cluster):
 """
 
 
+@pytest.mark.system
 def test_only_a_test_without_a_fixture_writes_to_the_home_cluster(tmp_path):
     with BlockingCluster(1, 0) as own:
         own.write_kubeconfig(tmp_path / ".kube" / "config")

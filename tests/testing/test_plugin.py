@@ -36,6 +36,7 @@ def test_marker_of_another_project(): ...
 """
 
 
+@pytest.mark.system
 def test_marker_arguments_are_used_or_rejected(tmp_path):
     output = run_suite(tmp_path, {"test_it.py": MARKED}, "-p", "trio")
     assert outcome(output) == "1 failed, 3 passed, 3 errors", output
@@ -71,24 +72,23 @@ class Test{}:
     return {"__init__.py": "", "test_it.py": f"import pytest\n{text}"}
 
 
+@pytest.mark.system
 def test_async_cluster_runs_on_a_loop_of_any_scope(tmp_path):
     default = ("-o", "asyncio_default_test_loop_scope=module")
     output = run_suite(tmp_path, scoped_tests("loop_scope"), "-p", "asyncio", *default)
     assert outcome(output) == "5 passed", output
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("pytest_version", "asyncio_version", "keyword"),
     [
-        pytest.param(*versions, marks=pytest.mark.system)
-        for versions in [
-            ("7.0.0", "0.16.0", ""),
-            ("7.1.3", "0.18.3", ""),
-            ("7.4.4", "0.21.2", ""),
-            ("8.2.2", "0.23.8", "scope"),
-            ("8.3.5", "0.24.0", "loop_scope"),
-            ("8.4.2", "0.26.0", "loop_scope"),
-        ]
+        ("7.0.0", "0.16.0", ""),
+        ("7.1.3", "0.18.3", ""),
+        ("7.4.4", "0.21.2", ""),
+        ("8.2.2", "0.23.8", "scope"),
+        ("8.3.5", "0.24.0", "loop_scope"),
+        ("8.4.2", "0.26.0", "loop_scope"),
     ],
 )
 def test_old_versions_of_pytest_and_its_plugin(tmp_path, pytest_version, asyncio_version, keyword):

@@ -109,10 +109,7 @@ async def next_test(cluster):
     return before, await observe(cluster)
 
 
-@pytest.mark.anyio
-@pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
-@pytest.mark.parametrize("seeds", [[0, 33], pytest.param(range(40), marks=pytest.mark.system)])
-async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
+async def compare_resets_with_a_new_cluster(kept, seeds):
     async with Cluster(1, 2, runtime="simulated", listen=None, seed=1) as cluster:
         for document in kept:
             await cluster.client.apply(document)
@@ -127,6 +124,27 @@ async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
                 assert found == expected, f"seed {seed}"
 
 
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    ("kept", "seeds"),
+    [
+        pytest.param(APPLICATION[:3], [0], id="one mess"),
+        pytest.param([], [0, 33], marks=pytest.mark.system, id="empty"),
+        pytest.param(APPLICATION[:3], [0, 33], marks=pytest.mark.system, id="kept"),
+    ],
+)
+async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
+    await compare_resets_with_a_new_cluster(kept, seeds)
+
+
+@pytest.mark.soak
+@pytest.mark.anyio
+@pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
+async def test_a_reset_undoes_new_kinds_of_mess(kept, first_seed):
+    await compare_resets_with_a_new_cluster(kept, range(first_seed, first_seed + 40))
+
+
+@pytest.mark.system
 @pytest.mark.cluster(runtime="process")
 def test_a_reset_ends_processes_and_frees_their_ports_and_logs(cluster):
     program = """import os, signal, socket, sys
@@ -148,6 +166,7 @@ signal.pause()"""
             socket.create_server((address, 8080)).close()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("durable", [False, True])
 def test_kept_objects_and_actors_survive_every_fault(tmp_path, durable):
     options = {"data_dir": tmp_path} if durable else {}

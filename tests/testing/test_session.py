@@ -7,6 +7,8 @@ import pytest
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
 from tests.testing.suites import outcome, run_suite
 
+pytestmark = pytest.mark.system
+
 ON_IMPORT = """
 import os
 from kube_actors.kubeconfig import load_config

@@ -31,6 +31,7 @@ async def never(client: Client) -> None:
     raise AssertionError("it never comes true")
 
 
+@pytest.mark.system
 def test_a_seed_that_survives_leaves_its_digest() -> None:
     world, again = World(QUICK), World(QUICK)
     world.run(nothing)
@@ -65,6 +66,7 @@ def test_a_broken_promise_of_the_cluster_says_that_it_is_not_the_operators(
     assert third.startswith("  This promise is ours, not your operator's: please report it")
 
 
+@pytest.mark.system
 def test_what_must_hold_always_is_judged_at_every_change() -> None:
     seen: list[str] = []
 
@@ -77,6 +79,7 @@ def test_what_must_hold_always_is_judged_at_every_change() -> None:
     assert "core/nodes" in seen
 
 
+@pytest.mark.system
 def test_an_operator_that_asks_the_machine_for_the_time_is_told_so() -> None:
     async def asks(client: Client) -> None:
         time.time()
@@ -122,6 +125,7 @@ async def one_child(client: Client) -> None:
     assert len(children) == 1, f"{len(children)} children"
 
 
+@pytest.mark.system
 def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_path: Path) -> None:
     calm = evolve(CALM, seeds=range(24))
     world = World(calm, trying=OperatorSearch(reports=tmp_path))
@@ -176,6 +180,7 @@ def test_broken(world):
 """
 
 
+@pytest.mark.system
 def test_the_plugin_gives_the_fixture_and_its_options(
     pytester: pytest.Pytester, request: pytest.FixtureRequest
 ) -> None:

@@ -5,7 +5,6 @@ import pytest
 
 from kube_actors.cluster.faults import SUPPORTED
 from kube_actors.faults import CATALOGUE, UnsupportedFault, fault_from_data
-from kube_actors.simulation import backend_options
 from tests.faults.effects.real_world import real_world
 from tests.faults.effects.table import FIELDS, QUIET, REJECTED, ROWS, TARGETS, WARNS
 from tests.faults.effects.world import simulated_world, workload
@@ -15,12 +14,6 @@ pytestmark = pytest.mark.anyio
 
 TARGETED = [name for name in SUPPORTED if CATALOGUE[name].group != "api"]
 ERASING = ("bit-rot", "disk-loss")
-
-
-@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.system)])
-def anyio_backend(request):
-    real_time = request.node.get_closest_marker("real_time") is not None
-    return backend_options(request.param, real_time=real_time)
 
 
 def fault_on(name, selector):
@@ -75,23 +68,23 @@ async def check_all(world, rows, kind):
 
 
 @pytest.mark.parametrize(
-    "kind", ["scripted", "coroutine", pytest.param("python", marks=needs_linux)]
+    "kind",
+    [
+        pytest.param("scripted", marks=pytest.mark.system),
+        "coroutine",
+        pytest.param("python", marks=[needs_linux, pytest.mark.system]),
+    ],
 )
 async def test_faults_on_pods_and_nodes_have_their_effect(kind):
     async with simulated_world(kind) as world:
         await check_all(world, [row for row in ROWS if kind in row.cells], kind)
 
 
+@pytest.mark.system
 @needs_linux
 @pytest.mark.real_time
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    "part",
-    [
-        "unreached",
-        *(pytest.param(kind, marks=pytest.mark.system) for kind in ("pod", "node", "deployment")),
-    ],
-)
+@pytest.mark.parametrize("part", ["unreached", "pod", "node", "deployment"])
 async def test_faults_on_real_pods_have_their_effect(part):
     def part_of(row):
         return "unreached" if row.cells["real"] in (REJECTED, WARNS) else row.target
@@ -102,6 +95,7 @@ async def test_faults_on_real_pods_have_their_effect(part):
         )
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("masters", [1, 3])
 async def test_faults_on_the_control_plane_have_their_effect(masters):
     async with simulated_world("scripted", masters=masters) as world:
@@ -109,6 +103,7 @@ async def test_faults_on_the_control_plane_have_their_effect(masters):
         await check_all(world, [r for r in rows if (r.fault in ERASING) == (masters > 1)], "any")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("controller", ["StatefulSet", "DaemonSet"])
 async def test_faults_on_other_workloads_have_their_effect(controller):
     (row,) = (row for row in ROWS if row.target == controller.lower())

@@ -65,7 +65,7 @@ async def test_file_functions_see_volumes_without_a_mount_namespace(tmp_path):
     assert "table" not in os.listdir("/etc")
 
 
-@pytest.mark.parametrize("for_c_code", [False, True])
+@pytest.mark.parametrize("for_c_code", [False, pytest.param(True, marks=pytest.mark.system)])
 async def test_operator_volume_is_a_directory_that_the_machine_lacks(tmp_path, for_c_code):
     volume = tmp_path / "home/volume"
     volume.parent.mkdir()

@@ -24,6 +24,8 @@ from kube_actors.machine.skipping import (
 )
 from tests.programs import KUBECTL
 
+pytestmark = pytest.mark.system("kubectl")
+
 TIMEOUT_S = 900
 
 

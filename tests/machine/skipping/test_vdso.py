@@ -10,6 +10,8 @@ import pytest
 from kube_actors.machine.skipping import WALL_CLOCKS, ShiftedClocks, skipping_obstacle
 from kube_actors.machine.skipping.vdso import ELAPSED_CLOCKS
 
+pytestmark = pytest.mark.system
+
 SUBJECT = """
 import ctypes, sys, time
 libc, pair = ctypes.CDLL(None), (ctypes.c_long * 2)()

@@ -17,10 +17,9 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
-from kube_actors.operators.deployment import render
-from tests.operators.widgets import CHART, OPERATOR, widget
+from tests.operators.widgets import OPERATOR, manifests, widget
+from tests.programs import KUBECTL
 
-pytestmark = pytest.mark.usefixtures("helm")
 EXPECTED = """
 {kind: Widget, metadata: {namespace: ops, labels: {admitted: "yes"}}, spec: {size: 3}}
 ---
@@ -29,7 +28,7 @@ EXPECTED = """
 
 
 def rendered() -> dict[str, Any]:
-    return {obj["kind"]: obj for obj in render(CHART, namespace="ops")}
+    return {obj["kind"]: obj for obj in manifests()}
 
 
 def with_conversion() -> dict[str, Any]:
@@ -55,7 +54,11 @@ def as_process() -> Command:
     return Command([sys.executable, "-S", OPERATOR], {"PERIOD_S": "0.2"})
 
 
-@pytest.mark.parametrize("runner", [lambda: Program(OPERATOR), as_process], ids=["virtual", "real"])
+@pytest.mark.parametrize(
+    "runner",
+    [lambda: Program(OPERATOR), pytest.param(as_process, marks=pytest.mark.system)],
+    ids=["virtual", "real"],
+)
 def test_operator_gets_its_pod_and_serves_admission_and_conversion_webhooks(runner: Any) -> None:
     record = run(runner(), with_conversion(), steps=[widget("v2", count=3)], expect=EXPECTED)
     assert record.violations == {}
@@ -63,13 +66,14 @@ def test_operator_gets_its_pod_and_serves_admission_and_conversion_webhooks(runn
     assert not Path("/widgets.conf").exists()
 
 
+@pytest.mark.system("kubectl")
 def test_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() -> None:
     as_process()
     objects = rendered()
     del objects["MutatingWebhookConfiguration"]
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "widgets-tls"}}
     objects["Secret"] = secret
-    kubectl = f"{Path(sys.executable).with_name('kubectl')} --cache-dir=$KUBECONFIG.cache"
+    kubectl = f"{KUBECTL} --cache-dir=$KUBECONFIG.cache"
     script = f"""{kubectl} get widgets; until test -e /etc/widgets/tls/late; do sleep 0.1; done
     {kubectl} create configmap seen --from-file /etc/widgets/tls/late \
         --from-literal links=$(grep -c : /proc/net/dev); sleep 999; :"""
@@ -81,21 +85,25 @@ def test_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() ->
     )
 
 
+@pytest.mark.system
 def test_step_is_retried_while_the_operators_webhook_is_down() -> None:
     record = run(Program(OPERATOR), rendered(), InjectionPoint("kill:operator", 1), expect=EXPECTED)
     assert (record.violations, record.happened) == ({}, {0})
 
 
+@pytest.mark.system
 def test_a_webhook_that_never_answers_is_a_finding() -> None:
     record = run(Program(OPERATOR, {"BUG": "no-webhooks"}), rendered())
     assert "its webhook does not answer" in record.violations["alive"].text
 
 
+@pytest.mark.system
 def test_a_step_that_the_webhook_denies_is_a_usage_error() -> None:
     with pytest.raises(InvalidTest, match="denied the request: four is unlucky"):
         run(Program(OPERATOR), rendered(), steps=[widget(size=4)])
 
 
+@pytest.mark.system
 def test_a_verb_missing_from_the_role_is_a_finding() -> None:
     objects = rendered()
     objects["Role"]["rules"][1]["verbs"] = ["get"]

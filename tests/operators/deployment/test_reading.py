@@ -11,9 +11,10 @@ import pytest
 
 from kube_actors.operators import InvalidTest, OperatorTest, Program, read_deployment
 from kube_actors.operators.deployment.arguments import program_arguments
+from tests.operators import widgets
 from tests.operators.scripts import manifests
 from tests.operators.widgets import CHART, CRD, OPERATOR, widget
-from tests.programs import find_program
+from tests.programs import KUBECTL
 
 
 def workload(name: str, *containers: str, **spec: Any) -> dict[str, Any]:
@@ -24,6 +25,7 @@ def workload(name: str, *containers: str, **spec: Any) -> dict[str, Any]:
     return {**head, "spec": {"template": {"spec": spec}}}
 
 
+@pytest.mark.system("helm")
 @pytest.mark.usefixtures("helm")
 def test_a_chart_is_rendered_with_its_values_and_gets_a_certificate(tmp_path: Path) -> None:
     values = tmp_path / "my values.yaml"
@@ -42,12 +44,23 @@ def test_a_chart_is_rendered_with_its_values_and_gets_a_certificate(tmp_path: Pa
     assert b"BEGIN CERTIFICATE" in b64decode(bundle)
 
 
+@pytest.mark.system("helm")
+@pytest.mark.usefixtures("helm")
+def test_the_chart_gives_the_objects_that_other_tests_use_without_helm() -> None:
+    rendered, plain = (
+        [obj for obj in read_deployment(source, namespace="ops").objects if obj["kind"] != "Secret"]
+        for source in (CHART, widgets.manifests())
+    )
+    for objects in rendered, plain:  # Each has a new certificate.
+        del objects[-1]["webhooks"][0]["clientConfig"]["caBundle"]
+    assert rendered == plain
+
+
+@pytest.mark.system("kubectl")
 def test_a_kustomization_is_rendered_for_the_setup_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if not (kubectl := find_program("kubectl")):
-        pytest.skip("no kubectl on this machine")
-    monkeypatch.setenv("PATH", str(Path(kubectl).parent), prepend=os.pathsep)
+    monkeypatch.setenv("PATH", str(Path(KUBECTL).parent), prepend=os.pathsep)
     shutil.copy(CRD, tmp_path)
     (tmp_path / "kustomization.yaml").write_text("resources: [crd.yaml]\ncommonAnnotations: {a: b}")
     test = OperatorTest(Program(OPERATOR), setup=[tmp_path, widget(size=1)])
@@ -174,6 +187,7 @@ def test_a_sidecar_is_not_taken_for_the_operator(sidecar: dict[str, Any]) -> Non
     assert notes == [f"the operator is container main; not run: {sidecar['name']}"]
 
 
+@pytest.mark.system("helm")
 @pytest.mark.usefixtures("helm")
 def test_chart_archive_is_rendered_with_its_release_name_and_served_api_versions(
     tmp_path: Path,

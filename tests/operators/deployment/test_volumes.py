@@ -18,16 +18,21 @@ for names in polls():
 """
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
-    ("ignore", "missing"), [((), ["/shop-data/order"]), ("volume-files/shop-data/o*", [])]
+    ("ignore", "missing"),
+    [
+        ((), ["/shop-data/order"]),
+        ("volume-files/shop-data/o*", []),
+    ],
 )
 def test_a_file_that_a_fault_leaves_unwritten_is_a_finding(
-    tmp_path: Path, ignore: str, missing: list[str]
+    folder: Path, ignore: str, missing: list[str]
 ) -> None:
     container = {"volumeMounts": [{"name": "data", "mountPath": "/shop-data"}]}
     deployment = read_deployment(manifests(container, volumes=[{"name": "data", "emptyDir": {}}]))
     test = OperatorTest(
-        script(tmp_path, FORGETFUL), deployment=deployment, steps=[ORDER], ignore=ignore, **QUICK
+        script(folder, FORGETFUL), deployment=deployment, steps=[ORDER], ignore=ignore, **QUICK
     )
     findings = search(test, inject=["kill:operator,step=1"]).findings
     assert [row.key.name for finding in findings for row in finding.differences] == missing

@@ -43,6 +43,7 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
     assert [step.applied for step in scenarios[0].direct] == [[widget(size=5)]]
 
 
+@pytest.mark.system
 def test_recreating_applies_the_examples_other_objects_again() -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
     scenarios = list_scenarios(widgets(example=[secret, widget(size=3)]))
@@ -63,6 +64,7 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     assert 'scenarios="remove:spec.colour"' in regression_tests(test, [finding])
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("bug", "counts"),
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
@@ -114,10 +116,11 @@ async def repaint(spec, **_):
 """
 
 
-def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(tmp_path: Path) -> None:
-    (tmp_path / "o.py").write_text(HANDLERS)
+@pytest.mark.system
+def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Path) -> None:
+    (folder / "o.py").write_text(HANDLERS)
     example = widget(size=3, colour="red")
-    program = Program(tmp_path / "o.py")
+    program = Program(folder / "o.py")
     test = OperatorTest(program, setup=CRD, example=example, schedules=1, settle_s=10)
     scenarios = ("add:spec.colour*", "rollback:*")
     verdict = search_scenarios(test, scenarios=scenarios, with_faults=False)
@@ -139,11 +142,12 @@ async def stop(spec, **_):
 """
 
 
+@pytest.mark.system
 def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
-    tmp_path: Path,
+    folder: Path,
 ) -> None:
-    (tmp_path / "o.py").write_text(NEEDS_DATABASE)
-    program = Program(tmp_path / "o.py")
+    (folder / "o.py").write_text(NEEDS_DATABASE)
+    program = Program(folder / "o.py")
     program.linger_s = 4
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="add:*", with_faults=False)
@@ -151,9 +155,8 @@ def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
     assert [warning.invariant for warning in verdict.warnings] == ["goal", "finalizers"]
 
 
-@pytest.mark.parametrize(
-    ("bug", "found"), [("gives-up", 1), pytest.param("", 0, marks=pytest.mark.system)]
-)
+@pytest.mark.system
+@pytest.mark.parametrize(("bug", "found"), [("gives-up", 1), ("", 0)])
 def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="rollback:*", with_faults=False)
@@ -171,6 +174,7 @@ def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> Non
     )
 
 
+@pytest.mark.system
 def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
     progress_calls: list[Any] = []
     verdict = search_scenarios(
@@ -202,9 +206,10 @@ async def dial(**_):
 """
 
 
-def test_update_blocked_by_an_unreachable_server_is_only_a_warning(tmp_path):
-    (tmp_path / "o.py").write_text(OFFLINE)
-    program = Program(tmp_path / "o.py")
+@pytest.mark.system
+def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
+    (folder / "o.py").write_text(OFFLINE)
+    program = Program(folder / "o.py")
     program.linger_s = 4
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
