@@ -20,7 +20,9 @@ from kube_actors.testing.operator_search import OperatorSearch
 pytest_plugins = ["pytester"]
 
 QUICK = WorldSettings(seeds=(1,), nodes=1, seconds=3.0, settle_seconds=5.0)
-CALM = WorldSettings(seeds=(4,), faults=("crash",), nodes=1, seconds=2.0, settle_seconds=5.0)
+CALM = WorldSettings(
+    seeds=(4,), faults=("crash",), masters=1, nodes=1, seconds=2.0, settle_seconds=5.0
+)
 
 
 async def nothing(client: Client) -> None:
@@ -127,7 +129,7 @@ async def one_child(client: Client) -> None:
 
 @pytest.mark.system
 def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_path: Path) -> None:
-    calm = evolve(CALM, seeds=range(24))
+    calm = evolve(CALM, seeds=[3])
     world = World(calm, trying=OperatorSearch(reports=tmp_path))
     with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children") as broken:
         world.run(names_its_child_afterwards, setup=a_parent, expect=one_child)
@@ -137,9 +139,16 @@ def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_pat
     assert "create configmaps default/child-" in before
     assert re.match(r"[^@]*@\d+ configmaps default/child-\w+ is created", after)
     assert "store/1" in (tmp_path / "finding-1.html").read_text()
-    World(evolve(calm, seeds=[broken.value.run.seed])).run(
-        names_its_child_first, setup=a_parent, expect=one_child
-    )
+    World(calm).run(names_its_child_first, setup=a_parent, expect=one_child)
+
+
+@pytest.mark.soak
+def test_the_kill_after_a_write_is_found_from_any_seed(first_seed: int) -> None:
+    world = World(evolve(CALM, seeds=range(first_seed, first_seed + 200)))
+    with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children") as broken:
+        world.run(names_its_child_afterwards, setup=a_parent, expect=one_child)
+    fixed = World(evolve(CALM, seeds=[broken.value.run.seed]))
+    fixed.run(names_its_child_first, setup=a_parent, expect=one_child)
 
 
 @pytest.mark.parametrize(
@@ -160,7 +169,7 @@ async def nothing(client):
     await anyio.sleep_forever()
 
 
-@pytest.mark.world(seeds=2, nodes=1, seconds=1, faults=["crash"])
+@pytest.mark.world(seeds=2, masters=1, nodes=1, seconds=1, faults=["crash"])
 def test_it(world):
     world.run(nothing)
     print("seeds", list(world.digests))
@@ -171,7 +180,7 @@ def test_a_slip(world):
     pass
 
 
-@pytest.mark.world(seeds=1, nodes=1, seconds=1, faults=["crash"])
+@pytest.mark.world(seeds=1, masters=1, nodes=1, seconds=1, faults=["crash"])
 def test_broken(world):
     async def wrong(client):
         raise KeyError("mine")
