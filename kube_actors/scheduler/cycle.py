@@ -125,7 +125,7 @@ def schedule(
     runs = _runs(slots, start if everywhere else 0, wanted) if few is None else _cut(few, wanted)
     for run in runs:
         evaluated += len(run)
-        for slot in _unasked(answers, run):
+        for slot in _unasked(answers, run, snapshot):
             answers.put(slot, ask(needs, _node(snapshot, slot), profile, snapshot))
         kept = list(compress(run, map(answers.fits.__getitem__, run)))
         for rule in rules:
@@ -198,11 +198,12 @@ def _cut(slots: Iterator[int], length: int) -> Iterator[list[int]]:
         yield run
 
 
-def _unasked(answers: NodeResults, run: list[int]) -> list[int]:
+def _unasked(answers: NodeResults, run: list[int], snapshot: Snapshot) -> list[int]:
     unasked = answers.unasked
     if len(unasked) < len(run):
         # Few nodes changed since the last equivalent pod: evaluate all of them, in any batch.
-        return list(unasked)
+        # A node that was removed has changed too, and left its slot empty.
+        return [slot for slot in unasked if snapshot.slots[slot] is not None]
     return [slot for slot in run if slot in unasked]
 
 

@@ -287,7 +287,6 @@ def test_equals_are_never_preempted() -> None:
     )
 
 
-@pytest.mark.xfail(raises=AssertionError, strict=True, reason="the freed slot is still evaluated")
 def test_a_pod_is_placed_after_a_node_that_was_evaluated_for_its_like_is_removed() -> None:
     snapshot = cluster(node("a"), node("b"), node("c"))
     schedule(pod("first"), snapshot, start=0, random=Random(1))
