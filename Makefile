@@ -57,7 +57,7 @@ platforms: $(STAMP)
 
 soak: $(COMPILED)
 	$(PYTEST) -m soak $(ARGS)
-	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "hypothesis and not system" $(ARGS)
+	HYPOTHESIS_PROFILE=explore $(PYTEST) -m hypothesis $(ARGS)
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

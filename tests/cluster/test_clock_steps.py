@@ -56,6 +56,7 @@ async def assert_undisturbed(cluster: Cluster, before: list[dict[str, Any]]) -> 
     ]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("step_s", [HOURS_S, pytest.param(-HOURS_S, marks=pytest.mark.system)])
 async def test_a_step_of_the_wall_clock_is_followed_and_disturbs_nothing(step_s: int) -> None:
     async with small() as cluster:

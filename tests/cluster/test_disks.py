@@ -72,6 +72,7 @@ async def test_a_directory_whose_sync_failed_is_not_opened_again(
         await disks.open(1).open()
 
 
+@pytest.mark.system
 async def test_a_directory_of_yesterday_is_refused_once_and_named(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

@@ -36,6 +36,7 @@ class Numbers:
         return sum(chosen)
 
 
+@pytest.mark.system
 async def test_each_component_tells_its_numbers() -> None:
     nodes = [NodeSpec(name="a", runtime="simulated")]
     async with Cluster(masters=1, nodes=nodes, listen=None) as cluster:

@@ -22,6 +22,7 @@ def simulated(**options: Any) -> Cluster:
     return Cluster(3, 1, runtime="simulated", listen=None, seed=1, **options)
 
 
+@pytest.mark.system
 async def test_a_new_cluster_goes_on_where_the_snapshot_was_taken() -> None:
     async with simulated() as cluster:
         for number in range(20):

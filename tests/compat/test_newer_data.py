@@ -78,6 +78,7 @@ async def test_a_flipped_bit_in_a_version_is_damage_and_the_others_go_on(data):
         assert await running.client.get("configmaps", "settings", "shop")
 
 
+@pytest.mark.system
 async def test_a_data_directory_states_its_version_and_a_higher_one_is_rejected(data):
     async with cluster(data_dir=data):
         pass

@@ -121,6 +121,7 @@ def test_leader_that_serves_with_a_small_quorum_needs_no_election() -> None:
     assert (timer.finish(last_served_s=3), timer.finish(last_served_s=1)) == ([], [math.inf])
 
 
+@pytest.mark.system
 def test_table_and_plot_name_series_that_never_served_or_elected(tmp_path: Path) -> None:
     # The first reply of Echo is on its way when the warm-up ends and the nodes stop.
     results = run(

@@ -206,6 +206,7 @@ def test_zero_shrink_time_keeps_the_original_schedule() -> None:
     assert finding.schedule == finding.original
 
 
+@pytest.mark.system
 def test_many_writes_that_time_out_do_not_stall_the_checker() -> None:
     class Lossy(Single):
         functions = ("read", "write", "cas")

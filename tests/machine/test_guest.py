@@ -174,6 +174,7 @@ print(order)
 """
 
 
+@pytest.mark.system
 async def test_every_generator_follows_the_seed_whether_or_not_it_is_preloaded(host, tmp_path):
     numpy = "import random; state = random.Random(); seed, rand = state.seed, state.random"
     path = install(tmp_path, {"numpy/random.py": numpy})

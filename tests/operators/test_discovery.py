@@ -154,6 +154,7 @@ def test_process_mode_makes_paths_relative_to_the_working_directory() -> None:
     ]
 
 
+@pytest.mark.system
 def test_command_without_options_gives_the_operator_the_files_of_its_dockerfile() -> None:
     text = """
 assert open("local.txt").read() + open("/opt/shop-test/a.txt").read() + os.environ["C"] == "abc"

@@ -202,6 +202,7 @@ def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
     assert search(test).warnings == []
 
 
+@pytest.mark.system
 def test_unschedulable_pod_is_a_goal_finding_in_strict_mode() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
@@ -285,6 +286,7 @@ def two_findings() -> Verdict:
     return verdict_on(two_bugs, explore=True, faults=faults, quiet_s=1)
 
 
+@pytest.mark.system
 def test_one_symptom_with_two_causes_is_two_findings_with_all_their_faults(
     two_findings: Verdict,
 ) -> None:

@@ -164,6 +164,7 @@ async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reas
     assert "default/s" in line
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("result", "cause"),
     [

@@ -173,6 +173,7 @@ async def test_exit_codes_follow_returns_probes_signals_and_faults():
         assert sorted(ended) == sorted(codes)
 
 
+@pytest.mark.system
 async def test_a_service_balances_over_ready_pods_and_reports_failures():
     async with cluster_of(web=APP) as cluster:
         await cluster.client.apply(workload("web", "web"))

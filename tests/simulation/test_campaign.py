@@ -41,6 +41,7 @@ def test_a_seed_that_raises_dies_or_hangs_is_a_finding_and_the_others_run() -> N
     ]
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_campaign_result_is_independent_of_the_worker_count() -> None:
     one_worker, two_workers = (
@@ -74,6 +75,7 @@ def command(*arguments: str) -> Result:
     return CliRunner().invoke(main, ["sim", *arguments])
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_a_campaign_prints_findings_the_shortest_schedule_and_the_command(tmp_path: Path) -> None:
     result = command(

@@ -122,6 +122,7 @@ def test_leader_selector_is_resolved_at_injection_time() -> None:
     assert (evidence.withheld, evidence.targets) == (1, {leader.replace("member ", "store/"): 1})
 
 
+@pytest.mark.system
 def test_raft_survives_every_supported_fault() -> None:
     scenario = find_scenario("raft-membership")
     for name in scenario.catalogue_faults:
@@ -167,6 +168,7 @@ def test_delay_does_not_cancel_packet_loss_on_the_same_link() -> None:
     assert {message.fate for message in sent if 0.3 < message.sent_s < 0.9} == {"lost"}
 
 
+@pytest.mark.system
 def test_scheduled_faults_appear_in_the_active_faults_of_the_cluster() -> None:
     active_by_second = {}
 

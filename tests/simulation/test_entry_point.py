@@ -28,6 +28,7 @@ async def one_pod() -> Any:
         return await cluster.wait_for(f"pod/{pod['metadata']['name']}", "Ready")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", determinism.BACKENDS)
 def test_the_seed_decides_the_run_of_a_cluster_with_default_arguments(backend: str) -> None:
     first, same_seed, other_seed = (

@@ -66,6 +66,7 @@ def test_an_outage_is_a_streak_of_failures_on_every_endpoint():
     assert (traffic.reasons, traffic.failures) == ({"a": 7, "b": 1}, {0: 3, 2: 4, 4: 1})
 
 
+@pytest.mark.system
 def test_the_causes_of_failures_under_a_rollout():
     apart = {
         "topologyKey": "kubernetes.io/hostname",

@@ -90,6 +90,7 @@ class Client:
             await anyio.sleep(0.03)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.both_loops
 @pytest.mark.parametrize("seed", SEEDS)

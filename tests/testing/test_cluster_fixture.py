@@ -69,6 +69,7 @@ def test_everything_is_taken_back_while_controllers_are_at_work(cluster: Blockin
         assert objects(cluster) == before
 
 
+@pytest.mark.system
 def test_the_official_client_uses_it(cluster: BlockingCluster, kubeconfig: Path) -> None:
     assert os.environ["KUBECONFIG"] == str(kubeconfig)
     core = client.CoreV1Api(config.new_client_from_config(str(kubeconfig)))

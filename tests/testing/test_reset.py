@@ -124,6 +124,7 @@ async def compare_resets_with_a_new_cluster(kept, seeds):
                 assert found == expected, f"seed {seed}"
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     ("kept", "seeds"),

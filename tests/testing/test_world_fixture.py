@@ -42,6 +42,7 @@ def test_a_seed_that_survives_leaves_its_digest() -> None:
     assert world.digests == again.digests
 
 
+@pytest.mark.system
 def test_what_is_broken_is_told_with_the_shortest_schedule_and_the_command() -> None:
     with pytest.raises(WorldBroken) as broken:
         World(CALM, "tests/test_mine.py::test_it").run(nothing, expect=never)

@@ -94,6 +94,7 @@ def check_round_trip(cls: type) -> None:
     check()
 
 
+@pytest.mark.hypothesis
 @pytest.mark.parametrize("cls", SHAPES, ids=lambda cls: cls.__name__)
 def test_codec_and_cattrs_agree_on_every_shape_of_field(cls: type) -> None:
     check_round_trip(cls)
@@ -101,6 +102,7 @@ def test_codec_and_cattrs_agree_on_every_shape_of_field(cls: type) -> None:
     check_encoders_agree(wire._codec, cls, few)
 
 
+@pytest.mark.hypothesis
 @pytest.mark.system
 def test_codec_and_cattrs_agree_on_every_message_of_the_package() -> None:
     found = [cls for cls in classes() if cls not in SHAPES]

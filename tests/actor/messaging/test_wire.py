@@ -302,6 +302,7 @@ def test_random_bytes_decode_or_raise_malformed_message(
             pass
 
 
+@pytest.mark.system
 @given(everything, st.data())
 @settings(max_examples=examples(100))
 def test_corrupted_header_decodes_or_raises_malformed_message(

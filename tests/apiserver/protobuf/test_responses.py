@@ -117,6 +117,7 @@ async def test_every_page_is_there_in_every_syntax(accept: str) -> None:
         assert (await w.ok("GET", "/api", accept=BINARY))["versions"] == ["v1"]
 
 
+@pytest.mark.system
 async def test_openapi_in_protobuf_is_the_document_with_its_custom_kinds() -> None:
     async with site() as s:
         await established(s, definition())

@@ -155,6 +155,7 @@ async def test_no_fault_erases_the_logs_of_a_majority() -> None:
         cluster.faults.disk_loss("master/2")
 
 
+@pytest.mark.system
 async def test_a_nodes_heartbeats_carry_the_time_of_its_own_clock() -> None:
     async def offset_s() -> float:
         await anyio.sleep(3)

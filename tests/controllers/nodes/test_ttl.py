@@ -8,6 +8,7 @@ from tests.cluster.few_controllers import small_cluster
 from tests.controllers.nodes.test_ipam import node
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_it_rises_above_a_hundred_nodes_and_falls_below_ninety() -> None:
     async with small_cluster(1, "ttl") as cluster:

@@ -113,6 +113,7 @@ async def test_a_web_page_of_another_machine_cannot_write(origin: str, status: i
         assert ("kvs" in await client.ok("kv/range", key=b64("a"))) == (status == 200)
 
 
+@pytest.mark.system
 async def test_a_websocket_watches_with_the_token_of_its_subprotocol() -> None:
     async with json_world() as (_, client):
         ann = await restricted_user(client, ("a", "b"))

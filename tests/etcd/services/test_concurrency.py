@@ -152,6 +152,7 @@ async def test_observe_streams_proclamations_and_successors_once_across_a_failov
             assert await observed() == b64("c")
 
 
+@pytest.mark.system
 async def test_a_lock_needs_permission_for_its_whole_prefix() -> None:
     async with json_world() as (_, client):
         await client.ok("lease/grant", ID=1, TTL=600)

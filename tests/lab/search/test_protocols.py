@@ -151,6 +151,7 @@ def test_a_mutant_of_raft_is_found_without_a_seed(mutant: str, invariant: str) -
     assert Stepper.replay(result.counterexample or "").violation == result.violation
 
 
+@pytest.mark.system
 def test_raft_itself_passes_within_the_bounds_that_find_its_mutants() -> None:
     bounds = Bounds(timeouts=2, requests=0, ordered=True)
     assert explore("raft", 3, PLAIN_RAFT, bounds=bounds, symmetry=True).complete

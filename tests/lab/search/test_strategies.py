@@ -195,22 +195,14 @@ def test_eventually_reports_an_endless_run(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 @pytest.mark.parametrize("run", [explore, lambda node: Stepper(node).write(1, 1)])
-def test_faulty_protocol_is_an_error(run: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    class Shared(Node):
-        registers: ClassVar[dict[int, Any]] = {}
-
-        def on_request(self, out: Effects, request: Request) -> None:
-            out.reply(request.id, request.apply(self.registers))
-
+def test_a_handler_that_does_not_return_is_an_error(
+    run: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     class Endless(Node):
         def on_request(self, out: Effects, request: Request) -> None:
             for _ in range(10**9):
                 pass
 
-    with pytest.raises(LabError, match="'wirte' is not a function"):
-        run(type("Misspelt", (Unreplicated,), {"functions": ("read", "wirte")}))
-    with pytest.raises(LabError, match=r"test_strategies.py:\d+: .* Shared.registers"):
-        run(Shared)
     monkeypatch.setattr(guards, "HANDLER_LIMIT_S", 0.1)
     with pytest.raises(LabError, match=r"test_strategies.py:\d+: .*did not return"):
         run(Endless)

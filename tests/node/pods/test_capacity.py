@@ -120,6 +120,7 @@ async def test_a_resize_changes_neither_a_pods_class_nor_other_resources() -> No
             await resize(cluster, "a", **{"ephemeral-storage": "1Gi"})
 
 
+@pytest.mark.system
 async def test_of_those_that_use_more_memory_than_they_asked_for_the_least_important_goes() -> None:
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "value": 9}
     async with cluster_of(memory="8Gi") as cluster:

@@ -30,6 +30,7 @@ def labels(config: Any) -> Any:
     return {(pair.key, pair.value) for pair in config.labels}
 
 
+@pytest.mark.system
 async def test_the_engines_status_decides_readiness(tmp_path_factory: Any) -> None:
     async with serving(tmp_path_factory) as engine, engine.cluster() as cluster:
         for response, reason in (

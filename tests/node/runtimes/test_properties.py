@@ -28,6 +28,7 @@ for kind, wait_s in (("invoke", {start_s}), ("ok", 10)):
 time.sleep(1e6)"""
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("virtual", [True, False])
 def test_assertions_outlive_their_pod_and_node(tmp_path, virtual):
     async def main():
@@ -51,6 +52,7 @@ def test_assertions_outlive_their_pod_and_node(tmp_path, virtual):
         properties.check(sometimes=True)
 
 
+@pytest.mark.system
 def test_histories_of_pods_are_merged_in_the_order_of_writing(tmp_path):
     def history(read_at_s):
         async def main():

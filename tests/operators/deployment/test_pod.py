@@ -54,6 +54,7 @@ def as_process() -> Command:
     return Command([sys.executable, "-S", OPERATOR], {"PERIOD_S": "0.2"})
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "runner",
     [lambda: Program(OPERATOR), pytest.param(as_process, marks=pytest.mark.system)],

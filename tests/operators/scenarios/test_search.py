@@ -55,6 +55,7 @@ def test_recreating_applies_the_examples_other_objects_again() -> None:
     assert reapplied == [secret, secret]
 
 
+@pytest.mark.system
 def test_a_removed_field_that_stays_violates_path_independence() -> None:
     test = widgets("keeps-fields")
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 from attrs import evolve
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from kube_actors.raft import (
@@ -334,6 +334,7 @@ def test_out_of_order_buffer_is_bounded_by_the_window() -> None:
 
 
 @settings(max_examples=examples(30))
+@example(size=329, chunk=111, window=109, receive_window=220, seed=24471)
 @given(
     size=st.integers(0, 2000),
     chunk=st.integers(50, 300),
@@ -367,7 +368,9 @@ def test_snapshot_transfer_survives_loss_duplication_reordering_and_restarts(
             if not faults_stopped and random.random() < 0.2:
                 network.append(message)
             if isinstance(message, SnapshotChunk):
-                network.append(receiver.receiving.on_chunk(message, 3, 0))
+                # Installing a snapshot commits it, so a later attempt must not install it again.
+                commit = message.metadata.index if receiver.installed else 0
+                network.append(receiver.receiving.on_chunk(message, 3, commit))
             else:
                 sender.on_reply(message)
         if random.random() < 0.5:

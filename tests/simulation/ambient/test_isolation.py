@@ -54,6 +54,7 @@ def test_determinism_check_reports_the_first_difference(run: Any, leak: Any, mes
         run(main, check=True)
 
 
+@pytest.mark.system
 def test_determinism_check_compares_api_requests(run: Any) -> None:
     names = iter(["first", "other"])
 

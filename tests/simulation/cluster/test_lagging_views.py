@@ -71,6 +71,7 @@ async def calls_while_stalled(seed: int) -> Counter[str]:
     return network.calls
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "seed", [5, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(6, 12))]
 )

@@ -69,6 +69,7 @@ def test_duplicate_cluster_ip_is_a_violation_but_reuse_after_deletion_is_not() -
     ].text  # fmt: skip
 
 
+@pytest.mark.system
 def test_run_lists_faults_skipped_to_preserve_a_quorum() -> None:
     plan = evolve(GENERAL, shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
     schedule = FaultSchedule.of(

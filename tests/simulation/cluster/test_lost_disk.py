@@ -4,6 +4,8 @@ The initial members know little of each other then, but the empty one still must
 its old ID (``damage-refused``).
 """
 
+import pytest
+
 from kube_actors.simulation import find_mutants
 from kube_actors.simulation.cluster import ClusterSimulation, Plan
 from kube_actors.simulation.cluster.faults import Shape
@@ -19,10 +21,12 @@ def violations_found() -> dict[str, object]:
     return dict(simulation.violations.first)
 
 
+@pytest.mark.system
 def test_a_member_that_lost_its_disk_serves_nothing_before_it_is_rebuilt() -> None:
     assert violations_found() == {}
 
 
+@pytest.mark.system
 def test_wiped_member_that_rejoins_with_its_old_id_is_detected() -> None:
     (mutant,) = find_mutants(("an empty disk founds after a while",))
     with mutant.injected():

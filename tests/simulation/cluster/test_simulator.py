@@ -154,6 +154,7 @@ def test_an_unknown_backend_is_rejected() -> None:
         ClusterSimulation(1, backend="curio")
 
 
+@pytest.mark.system
 def test_fault_generator_uses_every_pattern_and_respects_its_limits() -> None:
     seen: dict[str, None] = {}
     for seed in range(200):

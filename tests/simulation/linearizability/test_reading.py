@@ -147,6 +147,7 @@ def test_arbitrary_text_is_parsed_or_rejected_without_a_crash(text: str) -> None
         operations(read_history(text), MODELS["register"])
 
 
+@pytest.mark.system
 @given(
     st.recursive(
         st.none() | st.booleans() | st.integers() | st.text(),

@@ -57,6 +57,7 @@ def test_setup_error_is_not_wrapped_in_an_exception_group():
         Invalid().execute()
 
 
+@pytest.mark.system
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 @pytest.mark.skipif(sys.platform != "linux", reason="runs are forked only on Linux")
 def test_a_fork_has_the_outcome_of_a_run_from_boot(monkeypatch):

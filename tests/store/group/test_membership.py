@@ -330,6 +330,7 @@ async def test_changes_under_crashes_leave_one_consistent_configuration(seed: in
     await survive_changes(seed, 1, crash_at_random)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     "seed", [100, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(101, 105))]

@@ -118,6 +118,7 @@ def admitted(request: Any) -> bool:
 COMMANDS = [Txn, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint, ActivateAlarm]
 
 
+@pytest.mark.system
 @settings(max_examples=examples(100))
 @given(st.lists(st.sampled_from(COMMANDS).flatmap(absurd).filter(admitted), max_size=8), st.data())
 def test_fuzzed_commands_apply_without_crashing_the_state_machine(
@@ -183,6 +184,7 @@ def run(function: Callable[..., Any], *args: Any) -> None:
     anyio.run(function, *args, backend=backend, backend_options=options)
 
 
+@pytest.mark.system
 @settings(max_examples=examples(30), suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(st.sampled_from(REQUESTS + STREAMS).flatmap(absurd), min_size=1, max_size=12))
 def test_fuzzed_requests_do_not_crash_or_corrupt_a_member(requests: list[Any]) -> None:

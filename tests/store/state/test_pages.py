@@ -46,6 +46,7 @@ def read_in_pages(keyspace: Keyspace, request: Range) -> Ranged:
     return merge_pages(request, pages)
 
 
+@pytest.mark.system
 @settings(
     max_examples=examples(80),
     deadline=None,

@@ -9,6 +9,7 @@ their own choice, and go on from where they were.
 from typing import Any
 
 import anyio
+import pytest
 from attrs import define, field
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -278,6 +279,7 @@ def distinct(txn: Txn) -> bool:
     return len(puts) == len(set(puts)) and not clash
 
 
+@pytest.mark.system
 @settings(max_examples=examples(40), suppress_health_check=[HealthCheck.too_slow])
 @given(
     st.lists(st.tuples(actions, txns.filter(distinct)), min_size=5, max_size=30),

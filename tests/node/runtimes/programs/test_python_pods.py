@@ -91,6 +91,7 @@ def test_only_a_power_cut_loses_writes(tmp_path, fault):
     assert [line.split()[0] for line in lines] == ["synced+more"] * 20
 
 
+@pytest.mark.system
 def test_claim_outlives_a_cluster_with_a_data_directory(tmp_path):
     async def main(name):
         manifests = CLAIM, pod(name, python(WRITER), data=CLAIMED)
@@ -172,6 +173,7 @@ FAILURES = [
 ]
 
 
+@pytest.mark.system
 def test_what_cannot_run_is_named_in_the_status(tmp_path, caplog):
     (tmp_path / "forks.py").write_text("import os\nos.fork()")
     (tmp_path / "loop.sh").write_text("sh loop.sh")
