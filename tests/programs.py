@@ -20,3 +20,5 @@ ETCD, ETCDCTL, HELM, KUBECTL = (
 )
 ETCD_3_5, ETCDCTL_3_5 = (find_program(name) or name for name in ("etcd3.5", "etcdctl3.5"))
 """For the tests of what etcd 3.5 added. Debian and conda-forge have only 3.4."""
+KUBECTL_1_36 = find_program("kubectl1.36") or "kubectl1.36"
+"""For the tests of flags that are newer than conda-forge's kubectl 1.34."""

@@ -31,7 +31,7 @@ from kube_actors.apiserver.auth import (
 from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.apiserver.http import serve
 from tests.apiserver.world import World, world
-from tests.programs import KUBECTL
+from tests.programs import KUBECTL, KUBECTL_1_36
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -239,8 +239,11 @@ async def test_kubectl_creates_with_protobuf_and_learns_what_is_served(tmp_path:
         await kubectl("wait", "--for=delete", "pod/p", "--timeout=120s")
 
 
-@pytest.mark.system("kubectl")
-async def test_kubectl_acts_as_somebody_else(tmp_path: Path) -> None:
+@pytest.mark.system("kubectl1.36")
+async def test_kubectl_acts_as_somebody_else(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(globals(), "KUBECTL", KUBECTL_1_36)
     async with site(tmp_path) as s:
         who = ("auth", "whoami", "-o", "json", "--as=jane")
         given = ("--as-group=devs", "--as-uid=7", "--as-user-extra=acme.com/project=x")
