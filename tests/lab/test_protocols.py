@@ -119,7 +119,8 @@ def assert_survives(name: str, nodes: int, seeds: range) -> None:
 @pytest.mark.parametrize("nodes", [1, 2, 3, 5])
 @pytest.mark.parametrize("name", CORRECT)
 def test_correct_protocol_survives_a_campaign(name: str, nodes: int) -> None:
-    assert_survives(name, nodes, range(2))
+    # Viewstamped Replication keeps nothing on disk, so the faults of some seeds stall it.
+    assert_survives(name, nodes, range(10 if name == "viewstamped" else 2))
 
 
 @pytest.mark.system

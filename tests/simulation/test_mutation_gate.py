@@ -89,7 +89,12 @@ def killing_runs() -> list[tuple[str, int]]:
 @pytest.mark.system
 @pytest.mark.parametrize(("scenario", "seed"), killing_runs())
 def test_killing_seed_passes_without_the_mutant(scenario: str, seed: int) -> None:
-    assert shared_run(scenario, seed).findings == ()
+    found = {finding.property for finding in shared_run(scenario, seed).findings}
+    if scenario == "cluster-small-dark":
+        # This scenario ends before the controllers can converge, so that must not kill a mutant.
+        kills = {KILLS[name][1] for name in KILLS if MUTANTS[name].scenario.name == scenario}
+        found -= {"controllers-converge"} - kills
+    assert not found
 
 
 def assert_survives(name: str, scenario: str, seeds: range) -> None:

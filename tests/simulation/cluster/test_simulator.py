@@ -197,12 +197,13 @@ def test_invariants_hold_in_new_seeds(name: str, first_seed: int) -> None:
 
 
 @pytest.mark.system
-def test_seeds_reach_all_but_two_rare_coverage_points() -> None:
+def test_seeds_reach_all_but_three_rare_coverage_points() -> None:
     counts: Counter[str] = Counter()
     for name in ("cluster", "cluster-crowded", "cluster-full"):
         for seed in (10, 11, 12):
             counts.update(dict(shared_run(name, seed).events))
     never = {name for name in COVERAGE_POINTS if not counts[name]}
-    # These need a precisely timed leader change or a very slow watch. The store simulation
-    # reaches both.
-    assert never <= {"store: request repeated", "store: watch overtaken"}
+    # These need a precisely timed leader change or power cut, or a very slow watch. The store
+    # simulation reaches them.
+    rare = {"store: request repeated", "store: watch overtaken", "store: power cut in a write"}
+    assert never <= rare

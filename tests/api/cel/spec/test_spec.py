@@ -43,7 +43,7 @@ DIFFERS = re.compile(
 )
 pytestmark = [
     pytest.mark.system,
-    pytest.mark.skipif(not PLACE.is_dir(), reason="no test files: run .ci/cel-spec"),
+    pytest.mark.skipif(not PLACE.is_dir(), reason="no test files: run .ci/programs"),
 ]
 
 
