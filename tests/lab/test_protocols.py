@@ -112,7 +112,8 @@ def test_only_quorums_that_do_not_intersect_are_a_violation() -> None:
 def assert_survives(name: str, nodes: int, seeds: range) -> None:
     summary = run_seeds(load_protocol(name), seeds, Setup(nodes, keys=2))
     assert (finding := summary.finding) is None, f"seed {finding.seed}: {finding.violation}"
-    assert summary.completed > 10 * len(seeds)
+    # Two members of Viewstamped Replication cannot recover from a single crash.
+    assert summary.completed > (0 if (name, nodes) == ("viewstamped", 2) else 10 * len(seeds))
 
 
 @pytest.mark.system
