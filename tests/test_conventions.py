@@ -128,6 +128,8 @@ SLEEPS = {
 """Names that let time pass; on virtual time that is exact and costs nothing."""
 
 SLEEPING = {
+    # Polls a command that runs in this process.
+    "tests/cluster/test_up.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
     "tests/machine/programs/member.py": {"time.sleep"},
     "tests/machine/programs/visitor.py": {"time.sleep"},
