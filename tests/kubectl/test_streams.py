@@ -119,7 +119,7 @@ def test_what_cannot_be_run_is_refused_in_kubernetes_words(talker: Kubectl) -> N
     code = 'jsonpath={.status.containerStatuses[?(@.name=="brief")].state.terminated.exitCode}=4'
     talker("wait", "pod/talker", f"--for={code}", "--timeout=120s")
     ended = talker.fails("exec", "talker", "-c", "brief", "--", "true")
-    assert 'unable to upgrade connection: container not found ("brief")' in ended
+    assert 'container not found ("brief")' in ended  # The prefix depends on kubectl's version.
 
 
 def test_a_terminal_knows_its_size_and_new_ones(talker: Kubectl) -> None:
