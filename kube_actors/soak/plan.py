@@ -61,6 +61,7 @@ class Plan:
         namespace: The namespace of manifests that name none.
         rate: The requests per second to each Service: by default 10, or 1 in real time.
         model: The name of the model for the pods' history; by default the first that fits it.
+        skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
     """
 
     manifests: Sequence[Any]
@@ -81,3 +82,4 @@ class Plan:
     limits: Limits = Factory(Limits)
     rate: float | None = None
     model: str = ""
+    skip_idle: bool = False
