@@ -217,7 +217,7 @@ async def test_a_deleted_web_pod_answers_who_had_connected_and_not_asked(tmp_pat
 
 async def test_an_unknown_image_is_refused_with_what_to_do(tmp_path: Path) -> None:
     async with open_process_node(tmp_path) as node:
-        node.add_pod("web", containers=[{"name": "web", "image": "nginx"}])
+        node.add_pod("web", containers=[{"name": "web", "image": "shop"}])
         await node.wait_waiting("web", "ErrImagePull")
         assert (
             "give the container a command" in node.container("web")["state"]["waiting"]["message"]

@@ -13,12 +13,15 @@ from contextlib import suppress
 from copy import copy
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.node.images.interpreter import PYTHON, python_environment
+
+if TYPE_CHECKING:
+    from kube_actors.node.images.stock import Server
 
 HUB, HUB_ALIAS = "docker.io", "index.docker.io"
 WEB_PROGRAM = os.path.abspath(Path(__file__).with_stem("web"))
@@ -75,6 +78,11 @@ STOCK_IMAGES: Mapping[str, Image] = {
     "python": Image(arguments=("python3",)),
 }
 """Substitutes for public images, for nodes that cannot pull the real ones."""
+_STOCK_SERVERS: Final = {
+    **{f"library/{name}": name for name in ("memcached", "nginx", "postgres", "redis", "valkey")},
+    "valkey/valkey": "valkey",
+}
+_HUB_MIRRORS: Final = {"mirror.gcr.io": "", "public.ecr.aws": "docker/"}
 _WILDCARD = re.compile(r"[*?]|\[[^]]*\]")
 
 
@@ -130,9 +138,28 @@ class Catalogue:
         keys += [key for key in short if stock and key in STOCK_IMAGES]
         return next(iter((*keys, *globs)), None)
 
+    def stock_server(self, name: str) -> "Server | None":
+        """Return the stock server for an image name, unless an entry applies, even a glob."""
+        host, path = repository_of(name)
+        if host != HUB and host not in _HUB_MIRRORS:
+            return None
+        key = _STOCK_SERVERS.get(path.removeprefix(_HUB_MIRRORS.get(host, "")))
+        if key is None or self.key_for(name) is not None:
+            return None
+        from kube_actors.node.images.stock import server_for
+
+        return server_for(key, split_name(name.partition("@")[0])[1])
+
     def substitution(self, name: str, *, stock: bool = True) -> str:
         """Describe what runs in place of an image, for an event; "" for our own images."""
         key = self.key_for(name, stock=stock)
+        if server := stock and self.stock_server(name):
+            from kube_actors.node.images.stock import describe
+
+            return (
+                f'Image "{name}" was not pulled: the stock entry "{server.name}" stands in for it, '
+                f"with {describe(server) or 'the programs of this machine'}"
+            )
         if key is None:
             return (
                 f'Image "{name}" was not pulled or checked, and is not in the image catalogue: '

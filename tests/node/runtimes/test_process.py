@@ -210,14 +210,14 @@ async def test_logs_can_be_cut_to_a_tail_and_stamped(tmp_path: Path) -> None:
 
 async def test_an_unknown_image_says_what_to_do(tmp_path: Path) -> None:
     async with open_bench(tmp_path) as bench:
-        image = ImageSpec("nginx:1.27")
+        image = ImageSpec("shop:1.27")
         assert bench.runtime.image(UID, image).state is ImageState.ABSENT
         await bench.runtime.pull_image(UID, image, time.time())
         status = bench.runtime.image(UID, image)
         assert status.state is ImageState.FAILED
         assert status.reason == "ErrImagePull"
         assert "give the container a command" in status.message
-        with_command = ImageSpec("nginx:1.27", has_command=True)
+        with_command = ImageSpec("shop:1.27", has_command=True)
         assert bench.runtime.image(UID, with_command).state is ImageState.PRESENT
 
 

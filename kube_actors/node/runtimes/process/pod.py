@@ -5,6 +5,7 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from attrs import Factory, define, evolve
 
@@ -41,6 +42,9 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Security
 from kube_actors.serialization import remove_tree
+
+if TYPE_CHECKING:
+    from kube_actors.node.images.stock import Server
 
 _LINKS = "/run/kube-actors/bin"
 
@@ -103,6 +107,8 @@ class ProcessPod:
             stored.id if stored else f"process://{config.image}", now, origin=config.origin,
         )  # fmt: skip
         try:
+            if server := not self.oci and catalogue.stock_server(config.image):
+                image, config = self._stock(server, config)
             config = evolve(config, security=_security(config.security, image, stored))
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
@@ -171,6 +177,20 @@ class ProcessPod:
         name = f"{pod.namespace}_{pod.name[:100]}_{config.name}_{digest[:16]}"
         reports = self.node_dir / "reports" / name
         return prepare(image, config, own, reports, has_namespaces=self.namespaces is not None)
+
+    def _stock(self, server: "Server", config: ContainerConfig) -> tuple[Image, ContainerConfig]:
+        from kube_actors.node.runtimes.process.stock_images import Surroundings, prepare
+
+        assert self.config.directory is not None
+        namespaces = self.namespaces
+        surroundings = Surroundings(
+            self.config.ip,
+            self._env()["PATH"],
+            has_namespaces=namespaces is not None,
+            has_users=namespaces is not None and "users" in namespaces.launcher.can,
+            has_own_ports=namespaces is not None and bool(namespaces.network),
+        )
+        return prepare(server, config, self.config.directory / "images" / config.name, surroundings)
 
     def _place(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None

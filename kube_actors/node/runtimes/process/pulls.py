@@ -51,7 +51,8 @@ class Pulls:
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
             pod.hold(name, found)
         real = pod is not None and self._is_real(pod, spec)
-        if not real and (spec.has_command or self._catalogue.key_for(name) is not None):
+        is_known = self._catalogue.key_for(name) is not None or self._catalogue.stock_server(name)
+        if not real and (spec.has_command or is_known):
             text = self._catalogue.substitution(name, stock=not (pod and pod.oci))
             return ImageStatus(ImageState.PRESENT, f"process://{name}", substitution=text)
         if pod is None or name in pod.pulls:

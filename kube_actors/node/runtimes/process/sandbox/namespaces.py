@@ -33,7 +33,7 @@ class PodNamespaces:
     """
 
     def __init__(self, launcher: Launcher, config: SandboxConfig, network: str) -> None:
-        self.launcher, self._config, self._network = launcher, config, network
+        self.launcher, self._config, self.network = launcher, config, network
         self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
         self._ipc = ("ipc",) * ("ipc" not in config.of_node)
         self._pid = ("pid",) * self.has_pids
@@ -116,7 +116,7 @@ class PodNamespaces:
 
     def beside(self, running: ProcessGroup) -> Joined:
         """Return the namespaces that an exec command must join to enter a running container."""
-        net = ("net",) * bool(self._network)
+        net = ("net",) * bool(self.network)
         return ((running.pidfd, ("mnt", "uts", *self._ipc, *self._pid, *net)),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
@@ -135,7 +135,7 @@ class PodNamespaces:
 
     def _sysctls(self) -> list[tuple[str, str]]:
         """Return the pod's sysctls, except those for namespaces that it shares with the host."""
-        own_net = bool(self._network) and "net" not in self._config.of_node
+        own_net = bool(self.network) and "net" not in self._config.of_node
         asked = self._config.sysctls
         return [each for each in asked if (own_net if each[0].startswith("net.") else self._ipc)]
 

@@ -1,0 +1,93 @@
+"""What the official images of common servers promise. Pure.
+
+The facts are those of the images' Dockerfiles and entry points.
+"""
+
+import re
+import signal
+from collections.abc import Mapping
+from typing import Final
+
+from attrs import evolve, field, frozen
+
+_SIGQUIT: Final = 3  # Windows has no such name.
+_VERSIONED_DATA_SINCE: Final = 18
+
+
+@frozen
+class Server:
+    """An official image whose program this machine may have.
+
+    Attributes:
+        name: The key of the stock entry.
+        arguments: The default command. Its first word is the program.
+        package: The Debian package with the program.
+        conda_package: The same on conda-forge.
+        user: The name of the account that the server runs as, with its ``uid``.
+        starts_as_root: Whether the entry point starts as root, and not as ``user``.
+        volumes: The paths that the image declares as volumes. They are always writable.
+        directories: The image's other directories that belong to ``user``.
+        version: The major version that the tag names, or "".
+    """
+
+    name: str
+    arguments: tuple[str, ...]
+    package: str
+    conda_package: str
+    user: str
+    uid: int
+    starts_as_root: bool = True
+    stop_signal: int = signal.SIGTERM
+    working_dir: str = ""
+    env: Mapping[str, str] = field(factory=dict)
+    volumes: tuple[str, ...] = ()
+    directories: tuple[str, ...] = ()
+    version: str = ""
+
+    @property
+    def program(self) -> str:
+        """The name of the server's executable."""
+        return self.arguments[0]
+
+
+def _key_value(name: str) -> Server:
+    program = f"{name}-server"
+    return Server(
+        name, (program,), program, program, name, 999, working_dir="/data", volumes=("/data",)
+    )
+
+
+SERVERS: Final[Mapping[str, Server]] = {
+    "memcached": Server(
+        "memcached", ("memcached",), "memcached", "memcached", "memcache", 11211, False
+    ),
+    "nginx": Server(
+        "nginx", ("nginx", "-g", "daemon off;"), "nginx", "nginx", "nginx", 101, True, _SIGQUIT
+    ),
+    "postgres": Server(
+        *("postgres", ("postgres",), "postgresql", "postgresql", "postgres", 999),
+        stop_signal=signal.SIGINT,
+        # The image's en_US.utf8 is missing on many machines.
+        env={"PGDATA": "/var/lib/postgresql/data", "LANG": "C.UTF-8"},
+        volumes=("/var/lib/postgresql/data",),
+        directories=("/var/lib/postgresql", "/run/postgresql"),
+    ),
+    "redis": _key_value("redis"),
+    "valkey": _key_value("valkey"),
+}
+
+
+def server_for(name: str, tag: str) -> Server:
+    """Return the stock entry ``name`` as the image with this tag has it."""
+    found = re.match(r"[0-9]{1,3}(?![0-9])", tag)
+    server = evolve(SERVERS[name], version=found[0] if found else "")
+    if name != "postgres":
+        return server
+    if "alpine" in tag:
+        server = evolve(server, uid=70)
+    if int(server.version or 0) >= _VERSIONED_DATA_SINCE:
+        env = {**server.env, "PGDATA": f"/var/lib/postgresql/{server.version}/docker"}
+        return evolve(
+            server, env=env, volumes=("/var/lib/postgresql",), directories=("/run/postgresql",)
+        )
+    return server

@@ -1,0 +1,67 @@
+"""Which images are stock servers, and which of the machine's programs they run."""
+
+from pathlib import Path
+
+import pytest
+
+from kube_actors.node.images import Catalogue
+from kube_actors.node.images.stock import locate, programs, server_for
+from kube_actors.node.images.stock.static_server import read_site
+
+
+@pytest.mark.parametrize(
+    ("image", "entries", "expected"),
+    [
+        ("postgres:16-alpine", (), "postgres"),
+        ("docker.io/library/redis@sha256:12", (), "redis"),
+        ("public.ecr.aws/docker/library/nginx:1", (), "nginx"),
+        ("valkey/valkey:8", (), "valkey"),
+        ("bitnami/redis", (), None),
+        ("registry.example/redis", (), None),
+        ("redis:7", ("redis",), None),
+        ("redis:7", ("*",), None),
+        ("redis:7", ("redis:6",), "redis"),
+    ],
+)
+def test_only_an_official_image_without_an_entry_is_a_stock_server(
+    image: str, entries: tuple[str, ...], expected: str | None
+) -> None:
+    server = Catalogue().with_images(dict.fromkeys(entries, ("true",))).stock_server(image)
+    assert (server and server.name) == expected
+
+
+def test_the_tag_decides_the_user_and_the_data_path_of_postgres() -> None:
+    old, new = server_for("postgres", "17.2"), server_for("postgres", "18-alpine")
+    assert (old.uid, old.env["PGDATA"]) == (999, "/var/lib/postgresql/data")
+    assert (new.uid, new.env["PGDATA"]) == (70, "/var/lib/postgresql/18/docker")
+
+
+@pytest.mark.parametrize(("tag", "expected"), [("9.6", "9.6"), ("13", "15"), ("latest", "15")])
+def test_postgres_is_the_tags_version_or_else_the_newest(
+    tag: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for version in ("9.6", "15"):
+        (tmp_path / version / "bin").mkdir(parents=True)
+        (tmp_path / version / "bin/postgres").touch(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(programs, "SYSTEM_DIRECTORIES", ())
+    monkeypatch.setattr(programs, "POSTGRES_DIRECTORIES", (f"{tmp_path}/*/bin",))
+    assert locate(server_for("postgres", tag)) == tmp_path.resolve() / expected / "bin/postgres"
+    assert locate(server_for("redis", tag)) is None
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("", ("", 80, "/usr/share/nginx/html", [])),
+        ("# listen 1;\nserver{listen [::]:81 ssl;root '/a';}", ("::", 81, "/a", [])),
+        (
+            "listen unix:/a; listen *:82;\n location / { proxy_pass http://a; }",
+            ("", 82, "/usr/share/nginx/html", ["proxy_pass"]),
+        ),
+    ],
+)
+def test_the_built_in_server_takes_the_port_and_root_and_names_what_it_ignores(
+    text: str, expected: tuple[object, ...]
+) -> None:
+    assert read_site(text) == expected
