@@ -1,0 +1,64 @@
+"""The seccomp filter that stops a process at the few system calls that the tracer answers.
+
+All other calls run at full speed. A filter is inherited and cannot be removed, so only descendants
+get it, and never the process that asked for skipped time.
+"""
+
+import errno
+import os
+import struct
+from functools import cache
+from typing import Final
+
+from kube_actors.host.skipping import ptrace
+from kube_actors.host.skipping.vdso import ELAPSED_CLOCKS, STUB_MARK, ShiftedClocks
+
+GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME = 36, 37, 38, 96, 201
+TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, CLOCK_GETTIME = 223, 224, 226, 228
+UTIMENSAT, TIMERFD_SETTIME, TIMERFD_GETTIME = 280, 286, 287
+_ALWAYS: Final = (
+    *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, UTIMENSAT),
+    *(TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, TIMERFD_SETTIME, TIMERFD_GETTIME),
+)
+_LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+_NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
+_X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000
+_PRCTL, _NO_NEW_PRIVS = 157, 38
+_SECCOMP, _SET_FILTER, _KEEP_SPECULATION = 317, 1, 4
+_BELOW_RED_ZONE: Final = 1024
+
+
+@cache
+def _program() -> bytes:
+    lines = [
+        (_LOAD, "", "", _ARCHITECTURE),
+        (_IF_EQUAL, "", "allow", _X86_64),
+        (_LOAD, "", "", _NUMBER),
+        *((_IF_EQUAL, "trace", "", call) for call in _ALWAYS),
+        (_IF_EQUAL, "", "allow", CLOCK_GETTIME),
+        (_LOAD, "", "", _FIFTH_ARGUMENT),
+        (_IF_EQUAL, "allow", "", STUB_MARK),
+        (_LOAD, "", "", _FIRST_ARGUMENT),
+        *((_IF_EQUAL, "trace", "", clock) for clock in ELAPSED_CLOCKS),
+        (_RETURN, "", "", _ALLOW),
+        (_RETURN, "", "", _TRACE),
+    ]
+    code = b""
+    for after, (operation, if_true, if_false, value) in enumerate(reversed(lines)):
+        distance = {"": 0, "allow": after - 2, "trace": after - 1}
+        code = struct.pack("<HBBI", operation, distance[if_true], distance[if_false], value) + code
+    return code
+
+
+def install_filter(pid: int, clocks: ShiftedClocks) -> None:
+    """Give the filter to a process that has stopped at its birth. Raises OSError, ThreadEnded."""
+    program = _program()
+    address = ptrace.Registers(pid).words[ptrace.RSP] - _BELOW_RED_ZONE
+    clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)
+    call = (pid, clocks.syscall_at, _SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
+    result = ptrace.inject(*call)
+    if result == -errno.EACCES:  # Without CAP_SYS_ADMIN, it has to give up setuid programs.
+        ptrace.inject(pid, clocks.syscall_at, _PRCTL, _NO_NEW_PRIVS, 1, 0, 0, 0)
+        result = ptrace.inject(*call)
+    if result:
+        raise OSError(-result, f"seccomp: {os.strerror(-result)}")

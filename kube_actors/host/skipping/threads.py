@@ -1,0 +1,172 @@
+"""A traced thread: the wait in which it sleeps, and what a stop does to that wait."""
+
+import errno
+import os
+import signal
+from collections.abc import Collection
+from typing import Final
+
+from kube_actors.host.skipping import ptrace
+from kube_actors.host.skipping.processes import NEVER, Process, field, packed, read_file
+from kube_actors.host.skipping.waits import ENDLESS, RESTART, WORKING, Arguments, Wait, decode
+
+_RESTART_UNLESS_HANDLED: Final = -514
+_INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
+"""The results of an interrupted call, with the kernel's internal codes for restarting it."""
+_STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_COUNTED_MIN_NS: Final = 200_000_000
+"""A shorter wait may begin anew at a signal, which saves reading the thread's status."""
+
+
+class Thread:
+    """One thread. Its methods raise OSError once it has ended.
+
+    Attributes:
+        wait: What it did when it was last read.
+        is_paused: Whether a signal has stopped it, until SIGCONT.
+    """
+
+    def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
+        self.process, self.number, self._foreign = process, number, foreign
+        self.wait, self.is_paused = WORKING, False
+        self._directory = f"/proc/{process.pid}/task/{number}"
+        self._files: list[int] = []
+        self._line = self._runs = b""
+        # The last wait stays known while the thread runs, because it may go on after a stop.
+        self._last: tuple[Arguments, Wait] = ((), WORKING)
+        self._call = self._sleeps = self._skipped_ns = -1
+        self._goes_on = self._is_expiring = self._was_paused = False
+
+    def open(self) -> None:
+        """Open its files in /proc, which a later change of its user could prevent."""
+        for name in ("syscall", "schedstat")[len(self._files) :]:
+            self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
+
+    def close(self) -> None:
+        """Close its files."""
+        while self._files:
+            os.close(self._files.pop())
+
+    def still_sleeps(self) -> bool:
+        """Check that nothing has woken it. That is enough if its process has used no CPU time."""
+        return self.is_paused or not self._line or os.pread(self._files[0], 256, 0) == self._line
+
+    def read(self) -> Wait:
+        """Find out what it does now."""
+        if self.is_paused:
+            self.wait = ENDLESS
+            return ENDLESS
+        try:
+            self.wait = self._read()
+        except PermissionError:
+            self.wait = Wait(hold=f"{self.process.name} does not let itself be inspected")
+        except (OSError, ValueError):
+            self.wait = WORKING
+        if self.wait.hold:
+            self._line = b""
+        return self.wait
+
+    def _read(self) -> Wait:
+        if len(self._files) < 2:
+            self.open()
+        # In this order, a wait that begins between the two reads is read again.
+        runs, line = os.pread(self._files[1], 128, 0), os.pread(self._files[0], 256, 0)
+        if line.startswith(b"running") or self._is_expiring:
+            return WORKING
+        if line == self._line and runs == self._runs:
+            return self._last[1]
+        if not self.process.is_shifted:
+            return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
+        words = line.split()
+        call, arguments = int(words[0]), tuple(int(word, 16) for word in words[1:8])
+        if not (self._goes_on and self._is_last(call, arguments)):
+            self._begin(call, arguments)
+        self._line, self._runs = line, runs
+        self._goes_on = self._was_paused = False
+        return self._last[1]
+
+    def _begin(self, call: int, arguments: Arguments) -> None:
+        if call != RESTART or arguments != self._last[0]:
+            self._call = call
+        self._last, self._sleeps = ((), WORKING), -1
+        wait = decode(self.process, self.number, self._call, arguments, self._foreign)
+        self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
+        if wait.left_at or (wait.length_ns >= _COUNTED_MIN_NS and not wait.is_absolute):
+            self._sleeps = self._count_sleeps()
+
+    def _count_sleeps(self) -> int:
+        return int(field(read_file(f"{self._directory}/status"), b"voluntary_ctxt_switches"))
+
+    def _is_last(self, call: int, arguments: Arguments) -> bool:
+        """Check that this is the last wait still, and no later one with the same arguments."""
+        if arguments != self._last[0] or self._last[1].hold:
+            return False
+        if self._sleeps < 0:
+            return call == RESTART
+        before, self._sleeps = self._sleeps, self._count_sleeps()
+        return call == RESTART or self._sleeps <= before + 1
+
+    def rescale(self, factor: float) -> None:
+        """Follow a change of its process's clocks, which stretches durations by ``factor``."""
+        arguments, wait = self._last
+        if wait.is_absolute:
+            self._line, self._goes_on = b"", False
+        elif wait.due_ns != NEVER:
+            now_ns = self.process.shared.now()
+            due_ns = now_ns + int((wait.due_ns - now_ns) * factor)
+            self._last, self._skipped_ns = (arguments, wait._replace(due_ns=due_ns)), -1
+        self.process.cpu_ns = -1
+
+    def expire(self) -> None:
+        """End its wait, which is due, unless the kernel does that at this moment anyway."""
+        process, wait, self.wait = self.process, self.wait, WORKING
+        is_late = wait.is_absolute or process.adjustment.drift
+        if not is_late and self._skipped_ns == process.shared.skipped_ns:
+            return
+        if os.pread(self._files[1], 128, 0) == self._runs:
+            ptrace.request(ptrace.INTERRUPT, self.number)
+            self._is_expiring = True
+
+    def woke(self) -> None:
+        """Forget its wait: it has stopped at a system call of another kind."""
+        self.wait, self._line, self._last = WORKING, b"", ((), WORKING)
+        self._goes_on = self._is_expiring = False
+
+    def stopped(self, number: int, *, is_delivery: bool) -> None:
+        """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""
+        is_expiring, self._is_expiring = self._is_expiring, False
+        self.wait, self._line = WORKING, b""
+        self._was_paused |= number in _STOP_SIGNALS
+        registers = ptrace.Registers(self.number)
+        call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
+        if call < 0 or result not in _INTERRUPTED or not self.process.is_shifted:
+            self._goes_on = False
+            return
+        arguments = registers.arguments
+        if is_expiring and arguments == self._last[0]:
+            self._time_out(registers)
+            return
+        wait = self._last[1]
+        if not self._is_last(call, arguments):
+            self._begin(call, arguments)
+        elif wait.left_at and wait.due_ns != NEVER and result != -errno.EINTR:
+            left = packed(self.process.until(wait.due_ns), wait.unit_ns)
+            self.process.clocks.write(wait.left_at, left)
+        # Only under a tracer does an ignored signal interrupt a call, so hide that.
+        if result == -errno.EINTR and not self._was_paused:
+            registers.words[ptrace.RAX] = _RESTART_UNLESS_HANDLED
+            registers.store()
+        is_over = result == -errno.EINTR and self._was_paused
+        is_over = is_over or (is_delivery and self._catches(number))
+        self._goes_on = self._last[1].result is not None and not is_over
+
+    def _catches(self, number: int) -> bool:
+        caught = int(field(read_file(f"{self._directory}/status"), b"SigCgt"), 16)
+        return bool(caught >> (number - 1) & 1)
+
+    def _time_out(self, registers: ptrace.Registers) -> None:
+        wait, self._last, self._goes_on = self._last[1], ((), WORKING), False
+        if wait.result is not None:
+            registers.finish(wait.result)
+        elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:  # Else it is read-only.
+            self.process.clocks.write(wait.left_at, bytes(16))

@@ -1,0 +1,148 @@
+"""The traced processes: one process and all that it starts, followed through ptrace's events."""
+
+import os
+import signal
+from contextlib import suppress
+
+from kube_actors.host.skipping import ptrace, readings, seccomp
+from kube_actors.host.skipping.descriptors import Descriptors
+from kube_actors.host.skipping.processes import Process, SharedClock, field, read_file
+from kube_actors.host.skipping.threads import Thread
+from kube_actors.host.skipping.timers import Timers
+
+
+class Tree:
+    """Attaches to ``root``, which is never killed. Its descendants end when the tracer does.
+
+    Attributes:
+        processes: By their IDs. The root leaves it when it ends.
+        threads: The threads of each process, by their IDs.
+    """
+
+    def __init__(self, root: int, clock: SharedClock) -> None:
+        self.root, self._clock = Process(root, clock), clock
+        self.processes = {root: self.root}
+        self.threads: dict[int, dict[int, Thread]] = {root: {}}
+        self._by_number: dict[int, Thread] = {}
+        self._traced = {root}
+        self._foreign = frozenset(self.root.descriptors().values())
+        self._repeating: set[int] = set()
+        self.timers = Timers(self.processes.values)
+        self.descriptors = Descriptors(root, self._foreign, self._traced)
+        while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
+            for number in unknown:
+                self._seize(number)
+
+    def _traced_threads(self) -> set[int]:
+        return self._by_number.keys() | self._traced - {self.root.pid}
+
+    def _seize(self, number: int) -> None:
+        try:
+            ptrace.request(ptrace.SEIZE, number, ptrace.FOLLOW)
+            self._add_thread(self.root, number)
+        except OSError:  # It has ended, is the kernel's own, or was born traced.
+            if number == self.root.pid:
+                raise
+            self._traced.add(number)
+
+    def handle_events(self) -> bool:
+        """Handle every stop and exit that is pending, and return whether there was one."""
+        had_any = False
+        with suppress(ChildProcessError):
+            while (found := os.waitpid(-1, ptrace.ALL_CHILDREN | os.WNOHANG))[0]:
+                self._handle(*found)
+                had_any = True
+        return had_any
+
+    def kill_descendants(self) -> None:
+        """End every process but the root, and wait for that."""
+        while others := self.processes.keys() - {self.root.pid}:
+            for pid in others:
+                with suppress(OSError):
+                    os.kill(pid, signal.SIGKILL)
+            self._handle(*os.waitpid(-1, ptrace.ALL_CHILDREN))
+
+    def _handle(self, number: int, status: int) -> None:
+        if not os.WIFSTOPPED(status):
+            self._remove(number)
+            return
+        event, signalled = status >> 16, os.WSTOPSIG(status)
+        is_paused = event == ptrace.STOP_EVENT and signalled != signal.SIGTRAP
+        try:
+            thread = self._by_number.get(number) or self._adopt(number)
+            thread.is_paused, thread.process.cpu_ns = is_paused, -1
+            self._stopped(thread, event, signalled)
+        except ptrace.ThreadEnded:
+            self._remove(number)
+            return
+        except (OSError, ValueError):
+            pass  # It has been killed, or holds the clock because it cannot be inspected.
+        with suppress(OSError):
+            request = ptrace.LISTEN if is_paused else ptrace.CONT
+            ptrace.request(request, number, 0 if event else signalled)
+
+    def _stopped(self, thread: Thread, event: int, signalled: int) -> None:
+        process = thread.process
+        if event in (0, ptrace.STOP_EVENT):
+            thread.stopped(signalled, is_delivery=not event)
+            return
+        thread.woke()
+        if event == ptrace.SECCOMP_EVENT:
+            self._answer(process, ptrace.Registers(thread.number))
+        elif event == ptrace.EXEC_EVENT:
+            self._drop_threads(process)
+            self.timers.forget(process, keep_alarm=True)
+            self._add_thread(process, process.pid)
+            process.shift_clocks()
+        elif (child := ptrace.event_message(thread.number)) not in self._by_number:
+            # The clock must not jump between a birth and the child's first stop.
+            self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
+
+    def _answer(self, process: Process, registers: ptrace.Registers) -> None:
+        call = registers.words[ptrace.ORIG_RAX]
+        if not process.is_shifted or registers.thread in self._repeating:
+            self._repeating.discard(registers.thread)
+        elif call in readings.READS:
+            readings.read_clock(process, registers)
+        elif call != seccomp.UTIMENSAT:
+            self.timers.answer(process, registers)
+        elif not readings.touch(process, registers):
+            self._repeating.add(registers.thread)
+
+    def _adopt(self, number: int) -> Thread:
+        status = read_file(f"/proc/{number}/status")
+        if (pid := int(field(status, b"Tgid"))) != number:
+            if pid not in self.processes:
+                raise ProcessLookupError("its process has ended")
+            return self._add_thread(self.processes[pid], number)
+        ptrace.request(ptrace.SETOPTIONS, pid, ptrace.FOLLOW | ptrace.KILL_ON_EXIT)
+        process = self.processes[pid] = Process(pid, self._clock)
+        self.threads[pid] = {}
+        self._traced.add(pid)
+        thread = self._add_thread(process, pid)
+        process.shift_clocks()
+        if int(field(status, b"PPid")) == self.root.pid:
+            seccomp.install_filter(pid, process.clocks)
+        return thread
+
+    def _add_thread(self, process: Process, number: int) -> Thread:
+        thread = Thread(process, number, self._foreign)
+        self._by_number[number] = self.threads[process.pid][number] = thread
+        with suppress(OSError):
+            thread.open()
+        return thread
+
+    def _drop_threads(self, process: Process) -> None:
+        for number in list(self.threads[process.pid]):
+            self._by_number.pop(number).close()
+        self.threads[process.pid].clear()
+
+    def _remove(self, number: int) -> None:
+        if process := self.processes.pop(number, None):
+            self._drop_threads(process)
+            del self.threads[number]
+            self.timers.forget(process)
+            self.descriptors.forget(process)
+            process.close()
+        elif thread := self._by_number.pop(number, None):
+            self.threads[thread.process.pid].pop(number).close()
