@@ -55,7 +55,10 @@ ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
-    "kube_actors/machine/skipping/loop.py": {"time.monotonic", "time.sleep"},
+    # Skipped time is the machine's time plus an offset.
+    "kube_actors/host/skipping/self_test.py": {"time.monotonic"},
+    "kube_actors/host/skipping/tracer.py": {"time.sleep"},
+    "kube_actors/host/skipping/vdso.py": {"time.time_ns"},
     # Disables them for the whole process during a run.
     "kube_actors/simulation/determinism.py": {
         "os.urandom",

@@ -41,7 +41,6 @@ NOT_USERS_TEXT = {
     "operators.cache.fingerprint": "programs and their files, which are only hashed",
     "operators.deployment.volumes": "what the operator wrote",
     "operators.runners.command": "/proc",
-    "operators.runners.skipping": "the start of a program, to see whether it is a shell script",
     "operators.runners.program": "a kubeconfig that it has just written, and files that it copies",
     "machine.guest.launcher": "Python source, which declares its own encoding",
     "machine.guest.channel": "the guest's output",

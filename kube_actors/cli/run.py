@@ -7,8 +7,8 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import AsyncExitStack, ExitStack, suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import AsyncExitStack, ExitStack, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
@@ -26,11 +26,21 @@ from kube_actors.cluster.drop_in import (
     require_isolation,
     temporary_kubeconfig,
 )
-from kube_actors.host import FORWARDED, exit_code, init_command, runs_processes
+from kube_actors.host import (
+    FORWARDED,
+    exit_code,
+    init_command,
+    is_skipping,
+    runs_processes,
+    skipped_time,
+    skipping_status,
+)
 from kube_actors.network import ClusterNetwork
 
 
-def run_command(*, command: Sequence[str], backend: str, **options: Any) -> NoReturn:
+def run_command(
+    *, command: Sequence[str], backend: str, skip_idle: bool, **options: Any
+) -> NoReturn:
     """Run the command in a new cluster, and exit with its exit code."""
     if shutil.which(command[0]) is None:
         exists = bool(os.path.dirname(command[0])) and os.path.exists(command[0])
@@ -42,10 +52,22 @@ def run_command(*, command: Sequence[str], backend: str, **options: Any) -> NoRe
     atexit.register(gc.freeze)
     gc.disable()
     try:
-        run_reporting_errors(run.main, backend)
+        with _skipping() if skip_idle else nullcontext():
+            run_reporting_errors(run.main, backend)
     finally:
         gc.enable()
     sys.exit(run.exit_code)
+
+
+@contextmanager
+def _skipping() -> Iterator[None]:
+    def say(text: str) -> None:
+        echo(f"kube-actors: {text}", err=True)
+
+    with skipped_time(say):
+        yield
+        for line in skipping_status().summary if is_skipping() else ():
+            say(line)
 
 
 class _Run:

@@ -138,6 +138,11 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
     help="Let COMMAND connect to pod and Service addresses of the namespace network. Without "
     "root, this disables sudo and other set-user-ID programs in it [default: on].",
 )
+@click.option(
+    "--skip-idle",
+    is_flag=True,
+    help="Jump over the time in which the cluster, its pods and COMMAND all wait.",
+)
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def run(**options: Any) -> None:
     """Run COMMAND against a new cluster, and exit with its exit code.

@@ -1,7 +1,8 @@
 """Portable access to the operating system and to the Python process in which a cluster runs.
 
 Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
-are registered here are closed in a forked child. This package imports no other of the project.
+are registered here are closed in a forked child. ``skipping`` lets real processes skip their idle
+time. This package imports no other of the project.
 """
 
 from typing import TYPE_CHECKING
@@ -38,6 +39,18 @@ from kube_actors.host.resources import (
 if TYPE_CHECKING:
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
     from kube_actors.host.redirect import redirect_this_thread
+    from kube_actors.host.skipping import (
+        ShiftedClocks,
+        adjust_clock,
+        can_shift_now,
+        is_skipping,
+        links_changed,
+        real_time_only,
+        shifting_obstacle,
+        skipped_time,
+        skipping_obstacle,
+        skipping_status,
+    )
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -70,4 +83,14 @@ __all__ = [
     "sync_file",
     "unlock_file",
     "write_at",
+    "adjust_clock",
+    "is_skipping",
+    "links_changed",
+    "real_time_only",
+    "skipped_time",
+    "skipping_obstacle",
+    "skipping_status",
+    "ShiftedClocks",
+    "can_shift_now",
+    "shifting_obstacle",
 ]

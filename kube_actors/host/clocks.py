@@ -1,6 +1,8 @@
 """The machine's clocks, unaffected by libraries that patch or freeze ``time`` for tests."""
 
+import ctypes
 import os
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -25,8 +27,12 @@ real_monotonic: Callable[[], float] = _fresh_time_module().monotonic
 def real_time() -> float:
     """Return the true Unix time, as C libraries such as OpenSSL see it, to about a second.
 
-    The time-machine library patches every clock function of the interpreter, so this reads the
-    modification time of a new temporary file. Raises OSError.
+    The time-machine library patches every clock function of the interpreter, so this asks the C
+    library, or reads the modification time of a new temporary file. Raises OSError.
     """
+    if sys.platform == "linux":  # On skipped time, files are behind the clock.
+        read_time = ctypes.CDLL(None).time
+        read_time.restype = ctypes.c_long
+        return float(read_time(None))
     with tempfile.NamedTemporaryFile() as file:
         return os.fstat(file.fileno()).st_mtime

@@ -12,7 +12,7 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.client import ApiRequest, Client
-from kube_actors.machine.skipping import real_time_only
+from kube_actors.host import real_time_only
 from kube_actors.operators.definition import (
     InvalidTest,
     OperatorTest,

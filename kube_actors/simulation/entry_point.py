@@ -1,7 +1,8 @@
-"""``kube_actors.run``: runs an async function in real time or on virtual time."""
+"""``kube_actors.run``: runs an async function in real time, or on virtual or skipped time."""
 
+import warnings
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from inspect import iscoroutine
 from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple
@@ -10,6 +11,7 @@ import anyio
 import sniffio
 
 from kube_actors.cluster import EPOCH_S, simulating
+from kube_actors.host import skipped_time
 
 if TYPE_CHECKING:
     from kube_actors.simulation.ambient import Trace
@@ -29,6 +31,7 @@ def run(
     seed: int | None = None,
     backend: str = "asyncio",
     check: bool = False,
+    skip_idle: bool = False,
 ) -> T:
     """Run ``main(*args)`` in a new event loop and return its result.
 
@@ -44,6 +47,9 @@ def run(
         seed: The seed of a run on virtual time; 0 by default.
         backend: "asyncio" or "trio". One seed gives a different run on each.
         check: Run the seed twice, and raise Nondeterminism with the first difference.
+        skip_idle: Run on skipped time: this process and the programs that it starts, such as real
+            pods, share a clock that jumps whenever all of them wait. Those programs are killed at
+            the end. Where that is not possible, there is a RuntimeWarning and real time.
 
     Raises:
         Nondeterminism: On virtual time, the program did what cannot follow the run, such as
@@ -51,7 +57,8 @@ def run(
         Livelock: On virtual time, the program keeps running without ever waiting for a timer.
         RuntimeError: An event loop is running in this thread, as in a notebook.
         TypeError: ``main`` is not a function, or ``seed`` is not an integer.
-        ValueError: The backend is unknown, or there is a seed or a check without virtual time.
+        ValueError: The backend is unknown, there is a seed or a check without virtual time, or
+            ``skip_idle`` with it.
     """
     if not callable(main):
         if iscoroutine(main):  # type: ignore[unreachable]
@@ -71,7 +78,11 @@ def run(
             raise ValueError("a seed cannot decide a run in real time: add virtual_time=True")
         if check:
             raise ValueError("runs in real time always differ: add virtual_time=True")
-        return anyio.run(main, *args, backend=backend)
+        warn = partial(warnings.warn, category=RuntimeWarning, stacklevel=4)
+        with skipped_time(warn) if skip_idle else nullcontext():
+            return anyio.run(main, *args, backend=backend)
+    if skip_idle:
+        raise ValueError("skip_idle is for real processes, and virtual_time for simulated ones")
     run_once = partial(_simulate, lambda: main(*args), seed or 0, backend)
     return _run_twice(run_once, seed or 0) if check else run_once(None)
 

@@ -1,6 +1,6 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
 from typing import Any, Final
@@ -22,6 +22,7 @@ from kube_actors.faults import (
     UnknownTarget,
     UnsupportedFault,
 )
+from kube_actors.host import skipped_time, skipping_status
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
 from kube_actors.simulation import minimize
@@ -108,6 +109,15 @@ class ChaosRun(ClusterRun[Result]):
         arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
         arguments["timings"] = evolve(arguments["timings"], lazy_leases=not plan.real_time)
         return Cluster(**arguments)
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main``, on skipped time if the plan asks for that."""
+        if not self._plan.skip_idle:
+            super().drive(main)
+            return
+        with skipped_time(self._result.warnings.append):
+            super().drive(main)
+            self._result.warnings += skipping_status().notes
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until they are ready."""

@@ -51,6 +51,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--kube-actors-config", type=Path, metavar="FILE", help="the same, from this cluster file"
     )
+    group.addoption(
+        "--kube-actors-skip-idle",
+        action="store_true",
+        help="jump over the time in which the tests, clusters and pods all wait",
+    )
     _add_search_options(parser.getgroup("kube-actors-test", "the fixture kube_actors_test"))
 
 
@@ -99,7 +104,11 @@ def _add_search_options(group: pytest.OptionGroup) -> None:
 
 def _start_if_asked(config: pytest.Config, options: Any) -> None:
     state, file = PluginState.of(config), getattr(options, "kube_actors_config", None)
-    if (file or getattr(options, "kube_actors", False)) and not (options.help or options.version):
+    if options.help or options.version:
+        return
+    if getattr(options, "kube_actors_skip_idle", False):
+        state.skip_idle_time()
+    if file or getattr(options, "kube_actors", False):
         state.start_session(file)
 
 
@@ -169,9 +178,9 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """Say which cluster and pod network the session had."""
-    if session := PluginState.of(config).session:
-        terminalreporter.write_line(f"kube-actors: {session.description}")
+    """Say which cluster and pod network the session had, and how much time it skipped."""
+    for line in PluginState.of(config).summary():
+        terminalreporter.write_line(f"kube-actors: {line}")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -1,6 +1,7 @@
 """The pytest plugin's state in one run. It imports the rest of kube_actors only when needed."""
 
 import os
+from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -29,6 +30,7 @@ class PluginState:
         """The failures in the current test's ``async_cluster``, from just before it stopped."""
         self._has_failed = False
         self._started_s = 0.0
+        self._time_notes: list[str] | None = None
 
     @classmethod
     def of(cls, config: pytest.Config) -> "PluginState":
@@ -43,6 +45,24 @@ class PluginState:
         from kube_actors.testing.client_guard import ClientGuard
 
         return ClientGuard(self._environment) if self._config.getini("kube_actors_guard") else None
+
+    def skip_idle_time(self) -> None:
+        """Put the rest of the run on skipped time, with all the processes that it starts."""
+        from kube_actors.host import skipped_time
+
+        if self._time_notes is None:
+            self._time_notes, stack = [], ExitStack()
+            stack.enter_context(skipped_time(self._time_notes.append))
+            self._config.add_cleanup(stack.close)
+
+    def summary(self) -> list[str]:
+        """Return what there is to say about the session's cluster and about skipped time."""
+        lines = [self.session.description] if self.session else []
+        if self._time_notes is not None:
+            from kube_actors.host import skipping_status
+
+            lines += self._time_notes or skipping_status().summary
+        return lines
 
     def start_session(self, option: Path | None) -> "SessionCluster":
         """Return the session's cluster, started if need be. ``option`` is --kube-actors-config."""

@@ -54,29 +54,24 @@ class Route:
     """How to connect to a webhook server outside the cluster, such as an operator under test.
 
     The function ``connect`` opens a byte stream to it, or raises OSError. If ``tls`` is false, the
-    stream carries plain HTTP. ``checks_dates`` is false for a server whose clock is ahead of the
-    machine's, by which OpenSSL would reject a certificate that it has just issued.
+    stream carries plain HTTP.
     """
 
     connect: Callable[[], Awaitable[ByteStream]]
     tls: bool = True
-    checks_dates: bool = True
 
 
-_X509_V_FLAG_NO_CHECK_TIME = 0x200000
 Router = Callable[[Hook, Object | None], Route | None]
 """Gets a webhook and its Service, if any; None leaves the webhook to its URL or endpoints."""
 
 
 @lru_cache(maxsize=256)
-def _trust(bundle: bytes, checks_dates: bool = True) -> ssl.SSLContext:
+def _trust(bundle: bytes) -> ssl.SSLContext:
     try:
         context = trusting(bundle)
     except ValueError as error:
         raise WebhookFailed(f"unable to load root certificates: {error}") from None
     context.set_alpn_protocols(["http/1.1"])
-    if not checks_dates:
-        context.verify_flags |= _X509_V_FLAG_NO_CHECK_TIME
     return context
 
 
@@ -197,7 +192,7 @@ class WebhookClient:
         connection = HttpConnection(await route.connect())
         try:
             if route.tls and not is_plaintext(connection.stream):
-                await connection.start_tls(_trust(hook.ca_bundle, route.checks_dates), hook.host)
+                await connection.start_tls(_trust(hook.ca_bundle), hook.host)
             return await self._ask(connection, request)
         finally:
             await connection.aclose()

@@ -137,7 +137,7 @@ _SEEDS = 20
 @click.option(
     "--skip-idle/--no-skip-idle",
     default=None,
-    help="With --operator: jump over the time in which everything waits [default: for Go].",
+    help="With --operator: jump over the time in which everything waits [default: on].",
 )
 @click.option("--list", "listing", is_flag=True, help="List the faults and oracles.")
 def test(

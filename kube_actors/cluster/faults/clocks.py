@@ -34,6 +34,11 @@ class MachineClock(Clock):
         """Return by how many seconds the wall clock is ahead of the truth."""
         return self._skew_s + self._drifted_s + self._drift_s()
 
+    @property
+    def rate(self) -> float:
+        """Its seconds per true second."""
+        return self._rate
+
     def steady(self) -> float:
         """Return this machine's monotonic time in seconds, which drift affects and skew does
         not.
@@ -89,6 +94,14 @@ class Clocks:
     def offset_s(self, pod: str) -> float:
         """Return by how many seconds a pod's wall clock is ahead of its node's."""
         return self._clocks[pod].offset_s() if pod in self._clocks else 0.0
+
+    def rate(self, name: str) -> float:
+        """Return the speed that drift has given the clock of a machine or pod."""
+        return self._clocks[name].rate if name in self._clocks else 1.0
+
+    def has_kept_offset(self) -> bool:
+        """Check whether any wall clock is wrong, as it stays after a drift with ``keep_offset``."""
+        return any(clock.offset_s() for clock in self._clocks.values())
 
     def _of(self, machine: str) -> MachineClock:
         if machine not in self._clocks:

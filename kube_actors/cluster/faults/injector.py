@@ -461,7 +461,7 @@ class Injector:
             self.disks.apply(active)
         elif group == "clock":
             self.clocks.apply(active)
-            skew_real_pods(self.machines.values(), active)
+            skew_real_pods(self.machines.values(), self.clocks, active)
         elif group == "pod":
             self._pods.apply(active)
         if self._probes.follow(self.active):

@@ -1,6 +1,7 @@
 """The actor that keeps the namespace network's packet rules in step with the active faults."""
 
 from collections.abc import Iterator, Mapping
+from contextlib import AsyncExitStack
 
 import anyio
 from anyio.abc import TaskGroup, TaskStatus
@@ -11,6 +12,8 @@ from kube_actors.cluster.faults.injector import Injector
 from kube_actors.cluster.faults.machines import owners
 from kube_actors.cluster.faults.packets import CLIENT, Endpoint, RealLinks
 from kube_actors.cluster.faults.pods import cached
+from kube_actors.faults import Delay, Partition
+from kube_actors.host import links_changed, real_time_only
 from kube_actors.network import (
     ClusterNetwork,
     Interceptor,
@@ -41,6 +44,7 @@ class RealNetworkFaults:
         self._on_router = (Endpoint(dns_address, owners("dns")), Endpoint(fabric.address, CLIENT))
         self._changed, self._applied = anyio.Event(), anyio.Event()
         self._interceptors: dict[_Namespace, tuple[Interceptor, anyio.CancelScope]] = {}
+        self._told: tuple[list[int], frozenset[str]] = ([], frozenset())
         faults.links_changed = self._wake
         for node in nodes.values():
             node.on_attach, node.on_detach = self._pod_attached, self._wake
@@ -65,7 +69,7 @@ class RealNetworkFaults:
     async def run(self, actor: Actor) -> None:
         """Update the rules after each change of the faults or the pods, until cancelled."""
         links = RealLinks(actor.random)
-        async with anyio.create_task_group() as tasks:
+        async with anyio.create_task_group() as tasks, AsyncExitStack() as holds:
             for key in self._interceptors.keys() & self._namespaces():
                 await tasks.start(self._intercept, key)  # An earlier run has left rules there.
             while True:
@@ -77,8 +81,20 @@ class RealNetworkFaults:
                         await self._apply(tasks, key, rules)
                     for key in self._interceptors.keys() - self._namespaces():
                         self._interceptors.pop(key)[1].cancel()
+                await self._tell_skipped_time(holds)
                 applied.set()
                 await self._changed.wait()
+
+    async def _tell_skipped_time(self, holds: AsyncExitStack) -> None:
+        """Say what the links do now, since the kernel retransmits on the machine's clock."""
+        active, off = self._active(), self._faults.powered_off
+        if (state := ([handle.id for handle in active], off)) == self._told:
+            return
+        self._told = state
+        await holds.aclose()
+        if not all(isinstance(handle.fault, Partition | Delay) for handle in active):
+            holds.enter_context(real_time_only("a network fault makes TCP retransmit at random"))
+        links_changed(is_cut=bool(off) or any(isinstance(h.fault, Partition) for h in active))
 
     def _namespaces(self) -> set[_Namespace]:
         nodes = self._nodes.values()

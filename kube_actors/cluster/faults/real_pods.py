@@ -1,14 +1,17 @@
-"""Faults of real pods: checks of their reach, and pauses, clock skew and power cuts."""
+"""Faults of real pods: checks of their reach, and pauses, wrong clocks and power cuts."""
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final
 
 from kube_actors.api import Object
 from kube_actors.api.storage import DISK_PROVISIONER
+from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
 from kube_actors.faults import ClockSkew, Fault, Pause
+from kube_actors.host import is_skipping, shifting_obstacle
 from kube_actors.node.runtimes import HaltsProcesses
 
 _NEEDS_NAMESPACES: Final = 'the pod network "namespaces", on process or oci nodes in one process'
@@ -25,8 +28,8 @@ def real_pod_obstacle(fault: Fault, pod: Object, machine: Machine) -> str:
         if _processes(machine) is None:
             return f"its node is down or runs in another process; {instead}"
         return ""
-    if isinstance(fault, ClockSkew):
-        return _skew_obstacle(machine)
+    if group == "clock":
+        return _clock_obstacle(fault, machine)
     if group == "network":
         if not machine.has_own_network:
             return f"it is a real pod, whose traffic has faults only in {_NEEDS_NAMESPACES}"
@@ -47,7 +50,7 @@ def warn_of_unreached_pods(handle: FaultHandle, machines: Mapping[str, Machine])
         if machine.runtime is not None and not machine.runtime.sandboxes():
             continue
         if group == "clock":
-            if not isinstance(handle.fault, ClockSkew) or _skew_obstacle(machine):
+            if _clock_obstacle(handle.fault, machine):
                 handle.warn("it cannot reach the clocks of real pods, only the node's components")
         elif not machine.has_own_network:
             handle.warn(
@@ -64,29 +67,34 @@ def pause_real_pods(machines: Iterable[Machine], paused: Iterable[str]) -> None:
             runtime.pause_pods(pods)
 
 
-def skew_real_pods(machines: Iterable[Machine], active: Sequence[FaultHandle]) -> None:
-    """Give the real pods the offsets of the ``active`` faults, their nodes' included."""
-    skews = [(h, h.fault.offset_s) for h in active if isinstance(h.fault, ClockSkew)]
+def skew_real_pods(
+    machines: Iterable[Machine], clocks: Clocks, active: Sequence[FaultHandle]
+) -> None:
+    """Give the real pods the clocks of the ``active`` faults, their nodes' included."""
 
-    def offset_s(node: str, pod: str) -> float:
+    def clock_of(node: str, pod: str) -> tuple[float, float]:
         names = (node, f"pod/{pod}")
-        return sum(skew_s for handle, skew_s in skews for n in names if n in handle.remaining)
+        if is_skipping():
+            return sum(map(clocks.offset_s, names)), math.prod(map(clocks.rate, names))
+        faults = (handle.fault for handle in active for name in names if name in handle.remaining)
+        return sum(fault.offset_s for fault in faults if isinstance(fault, ClockSkew)), 1.0
 
     def warn(text: str) -> None:
-        for handle, _ in skews:
+        for handle in active:
             handle.warn(text)
 
     for machine in machines:
-        if (runtime := _processes(machine)) and not _skew_obstacle(machine):
-            runtime.skew_pods(partial(offset_s, machine.name) if skews else None, warn)
+        if (runtime := _processes(machine)) and not shifting_obstacle():
+            is_wrong = active or (is_skipping() and clocks.has_kept_offset())
+            runtime.skew_pods(partial(clock_of, machine.name) if is_wrong else None, warn)
 
 
-def _skew_obstacle(machine: Machine) -> str:
-    from kube_actors.machine.skipping import shifting_obstacle
-
+def _clock_obstacle(fault: Fault, machine: Machine) -> str:
     if _processes(machine) is None:
         return "its node uses a CRI runtime, is down, or runs in another process"
-    return shifting_obstacle()
+    if isinstance(fault, ClockSkew) or is_skipping():
+        return shifting_obstacle()
+    return "it is a real pod, whose clock drifts only on skipped time"
 
 
 def cut_power(machine: Machine | None, *, is_orderly: bool = False) -> None:

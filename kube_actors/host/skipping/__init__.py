@@ -7,8 +7,6 @@ clock. It needs Linux on x86-64, and no root.
 """
 
 from kube_actors.host.skipping.session import (
-    Session,
-    SkippingUnavailable,
     Status,
     adjust_clock,
     is_skipping,
@@ -21,9 +19,7 @@ from kube_actors.host.skipping.session import (
 from kube_actors.host.skipping.vdso import ShiftedClocks, can_shift_now, shifting_obstacle
 
 __all__ = [
-    "Session",
     "ShiftedClocks",
-    "SkippingUnavailable",
     "Status",
     "adjust_clock",
     "can_shift_now",

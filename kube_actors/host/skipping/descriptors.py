@@ -125,13 +125,18 @@ class Descriptors:
 
     def _scan(self, process: Process, now_ns: int) -> None:
         pid, targets = process.pid, process.descriptors()
-        self._scans[pid], self._processes[pid] = (os.stat(f"/proc/{pid}/fd").st_size, now_ns), process
+        self._scans[pid], self._processes[pid] = (
+            (os.stat(f"/proc/{pid}/fd").st_size, now_ns),
+            process,
+        )
         held = {name: number for number, name in targets.items() if name.startswith("socket:")}
         before, self._held[pid] = self._held.get(pid, {}), held
         for name in before.keys() - held.keys():
             self._release(name, pid)
         for name, number in held.items():
-            known = self._sockets.get(name) or self._sockets.setdefault(name, _Socket(process, number))
+            known = self._sockets.get(name) or self._sockets.setdefault(
+                name, _Socket(process, number)
+            )
             known.process, known.descriptor = process, number
             known.holders.add(pid)
             if not known.is_settled:
@@ -189,7 +194,7 @@ class Descriptors:
         address, known.port = opened.getsockname()[:2]
         if state == tcp.ESTABLISHED:
             with suppress(OSError):
-                host, port = known.peer = opened.getpeername()[:2]
+                host, _ = known.peer = opened.getpeername()[:2]
                 known.is_peer_local = host == address or host.removeprefix("::ffff:")[:4] == "127."
         elif state == tcp.SYN_SENT and known.connection:
             known.connection.holds = True  # No fault reaches the machine's network.
@@ -202,7 +207,9 @@ class Descriptors:
             if known.peer and not (known.is_peer_local and known.peer[1] in ports):
                 host, port = known.peer
                 peer = f"{host} port {port}" if port else host
-                self._outside[name] = f"{known.process.name} is connected to {peer}, outside the cluster"
+                self._outside[name] = (
+                    f"{known.process.name} is connected to {peer}, outside the cluster"
+                )
             timers = known.connection
             if name in self._outside or (timers and (timers.holds or timers.due_ns != NEVER)):
                 self._notable[name] = known
@@ -211,7 +218,10 @@ class Descriptors:
         for pid, numbers in self._rings.items():
             for number in numbers:
                 with suppress(OSError):
-                    text, name = read_file(f"/proc/{pid}/fdinfo/{number}"), self._processes[pid].name
+                    text, name = (
+                        read_file(f"/proc/{pid}/fdinfo/{number}"),
+                        self._processes[pid].name,
+                    )
                     if b"it_value" in text:
                         if b"it_value: (0, 0)" not in text:
                             return f"{name} has set a timerfd, which runs on the machine's clock"

@@ -19,7 +19,9 @@ def main() -> None:
     try:
         os.close(Process(os.getpid(), SharedClock()).borrow(1))
     except OSError as error:
-        sys.exit(f"it needs pidfd_getfd: Linux 5.6, and in a container SYS_PTRACE ({error.strerror})")
+        sys.exit(
+            f"it needs pidfd_getfd: Linux 5.6, and in a container SYS_PTRACE ({error.strerror})"
+        )
     try:
         read_file("/proc/self/schedstat")
         read_file("/proc/self/timers")
@@ -33,4 +35,4 @@ def main() -> None:
             is_skipped = time.monotonic() - began_s >= _WAIT_S
     except OSError as error:
         sys.exit(str(error))
-    print("skipped" if is_skipped else "")
+    sys.stdout.write("skipped\n" if is_skipped else "")

@@ -2,13 +2,14 @@
 
 import ctypes
 import json
+import math
 import os
 import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -43,13 +44,15 @@ class Status(NamedTuple):
     held_s: dict[str, float]
 
     @property
-    def reasons(self) -> list[str]:
-        """The reasons that have held the clock for a second or more, the longest first."""
-        return [reason for reason, held_s in self.held_s.items() if held_s >= _NOTED_S]
+    def notes(self) -> list[str]:
+        """A sentence for each reason that has held the clock for a second, the longest first."""
+        reasons = (reason for reason, held_s in self.held_s.items() if held_s >= _NOTED_S)
+        return [f"some waiting was in real time: {reason}" for reason in reasons]
 
-
-class SkippingUnavailable(OSError):
-    """This machine or process cannot skip time. The message says why."""
+    @property
+    def summary(self) -> list[str]:
+        """A sentence on how much was skipped, and the notes."""
+        return [f"{self.skipped_s:,.0f} s of idle time were skipped", *self.notes]
 
 
 def _helper(module: str, argument: str = "") -> list[str]:
@@ -58,12 +61,12 @@ def _helper(module: str, argument: str = "") -> list[str]:
 
 
 class Session:
-    """Puts this process, and all that it starts, on skipped time. Raises SkippingUnavailable."""
+    """Puts this process, and all that it starts, on skipped time. Raises OSError."""
 
     def __init__(self) -> None:
         self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         close_on_fork(self._channel).settimeout(None)
-        self._pid, self._asking, self._last = os.getpid(), threading.Lock(), Status(0.0, 0, {})
+        self._pid, self._asking = os.getpid(), threading.Lock()
         with theirs:
             self._tracer = subprocess.Popen(
                 _helper("tracer", str(theirs.fileno())),
@@ -76,7 +79,7 @@ class Session:
         ctypes.CDLL(None).prctl(_SET_PTRACER, ctypes.c_long(self._tracer.pid))
         try:
             if (obstacle := self._ask("start")) != "":
-                raise SkippingUnavailable(obstacle or "the tracer has failed")
+                raise OSError(obstacle or "the tracer has failed")
         except BaseException:
             self._end_tracer()
             raise
@@ -98,15 +101,12 @@ class Session:
         return None
 
     def status(self) -> Status:
-        """Return what has been skipped, also after the end."""
-        if self.is_active and (answer := self._ask("status")):
-            self._last = Status(*answer)
-        return self._last
+        """Return what has been skipped."""
+        return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
 
     def close(self) -> None:
         """Kill the processes that were started meanwhile, and return to the machine's clock."""
         if self.is_active:
-            self.status()
             with closing(ShiftedClocks(self._pid)) as clocks:
                 self._end_tracer()
                 clocks.skip_to(0)
@@ -150,30 +150,31 @@ def _self_test() -> str:
         )
     except (OSError, subprocess.TimeoutExpired):
         return "a test process did not finish"
-    return "" if done.stdout == "skipped\n" else done.stderr.strip().rpartition("\n")[2] or "a test process failed"
+    return (
+        ""
+        if done.stdout == "skipped\n"
+        else done.stderr.strip().rpartition("\n")[2] or "a test process failed"
+    )
 
 
 @contextmanager
-def skipped_time() -> Iterator[Session]:
+def skipped_time(warn: Callable[[str], object]) -> Iterator[None]:
     """Inside the block, this process and all that it starts share a clock that jumps when all wait.
 
     At the end, those processes are killed and this one's clocks step back to the machine's. A block
-    inside another has no effect of its own.
-
-    Raises:
-        SkippingUnavailable: ``skipping_obstacle`` has a reason.
+    inside another has no effect of its own. Where time cannot be skipped, ``warn`` gets the reason
+    and the block runs in real time.
     """
-    if session := _current():
-        yield session
-        return
-    if obstacle := skipping_obstacle():
-        raise SkippingUnavailable(f"idle time cannot be skipped: {obstacle}")
-    with closing(Session()) as session:
-        _sessions.append(session)
-        try:
-            yield session
-        finally:
-            _sessions.remove(session)
+    with ExitStack() as stack:
+        if not (is_skipping() or (obstacle := skipping_obstacle())):
+            try:
+                _sessions.append(stack.enter_context(closing(Session())))
+                stack.callback(_sessions.pop)
+            except OSError as error:
+                obstacle = str(error)
+        if not is_skipping():
+            warn(f"idle time cannot be skipped, so this runs in real time: {obstacle}")
+        yield
 
 
 def _tell(*request: object) -> None:
@@ -188,13 +189,13 @@ def skipping_status() -> Status:
 
 
 @contextmanager
-def real_time_only() -> Iterator[None]:
-    """Skip nothing inside the block, whose code may wait for something that is not traced."""
-    _tell("hold", 1)
+def real_time_only(reason: str = "") -> Iterator[None]:
+    """Skip nothing inside the block. A ``reason`` appears in the status."""
+    _tell("hold", reason, 1)
     try:
         yield
     finally:
-        _tell("hold", -1)
+        _tell("hold", reason, -1)
 
 
 def links_changed(*, is_cut: bool) -> None:

@@ -84,7 +84,9 @@ class Connection:
         self._sent_before = self.info.sent
         if self.info.is_stalled:
             self._retry_ns = next_retry_ns(self._stalled_ns, self._first_retry_ns, now_ns)
-        elif self._probe_ns == NEVER and connection.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE):
+        elif self._probe_ns == NEVER and connection.getsockopt(
+            socket.SOL_SOCKET, socket.SO_KEEPALIVE
+        ):
             idle_ns = connection.getsockopt(_TCP, _KEEPIDLE) * SECOND
             self._probe_ns = now_ns + idle_ns - (now_ns - self._heard_ns) % idle_ns
         self.due_ns = min(self.due_ns, self._retry_ns, self._probe_ns)

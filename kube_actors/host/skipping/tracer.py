@@ -40,7 +40,8 @@ class Tracer:
     def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
         self._tree = Tree(root, self._clock)
-        self._holds = self._jumps = 0
+        self._jumps = 0
+        self._holds: Counter[str] = Counter()
         self._held_ns: Counter[str] = Counter()
         self._working: list[Thread] = []
         self._read_ns = 0
@@ -122,7 +123,9 @@ class Tracer:
 
     def _other_hold(self) -> str:
         tree = self._tree
-        if self._holds or any(t.is_paused for t in tree.threads.get(tree.root.pid, {}).values()):
+        if self._holds:
+            return max(self._holds) or _ASKED
+        if any(t.is_paused for t in tree.threads.get(tree.root.pid, {}).values()):
             return _ASKED
         return tree.descriptors.hold(tree.processes.values(), self._clock.now())
 
@@ -189,7 +192,7 @@ class Tracer:
     def _carry_out(self, request: str, *arguments: Any) -> None:
         tree = self._tree
         if request == "hold":
-            self._holds += arguments[0]
+            self._holds += Counter({arguments[0]: arguments[1]})
         elif request == "links":
             now_ns = self._clock.now()
             tree.descriptors.links_changed(tree.processes.values(), now_ns, is_cut=arguments[0])

@@ -12,6 +12,9 @@ from kube_actors.node.runtimes.security import Limits
 if TYPE_CHECKING:
     from kube_actors.node.images import HeldImage
 
+PodClock = Callable[[str], tuple[float, float]]
+"""Returns the present offset in seconds and the rate of a pod's clock, given NAMESPACE/NAME."""
+
 
 @runtime_checkable
 class Limiting(Protocol):
@@ -52,10 +55,8 @@ class HaltsProcesses(Protocol):
     def pause_pods(self, names: frozenset[str]) -> None:
         """Keep exactly these pods stopped, each given as NAMESPACE/NAME."""
 
-    def skew_pods(
-        self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]
-    ) -> None:
-        """Shift each pod's wall clock by ``offset_s(NAMESPACE/NAME)``; None ends all skew."""
+    def skew_pods(self, clock_of: PodClock | None, warn: Callable[[str], None]) -> None:
+        """Give each pod's processes its clock; None ends all skew and drift."""
 
     def cut_power(self, *, is_orderly: bool) -> None:
         """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost."""

@@ -12,7 +12,6 @@ from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver.webhooks import Hook, Route
 from kube_actors.machine.files import PLACEHOLDER
-from kube_actors.machine.skipping import skipped_s
 from kube_actors.node import DEFAULT_CAPACITY
 from kube_actors.node import volumes as volume_sources
 from kube_actors.node.env import MissingReference, Sources, environment, expand_all, references
@@ -169,7 +168,7 @@ class Pod:
             port = target_port(self._pod, service, hook.port) if self._pod and service else None
         if not port:
             return None
-        return Route(partial(self._stage.ports.open, port), self._is_process, not skipped_s())
+        return Route(partial(self._stage.ports.open, port), self._is_process)
 
 
 def target_port(pod: Object, service: Object, port: int) -> int | None:

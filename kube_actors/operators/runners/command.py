@@ -5,33 +5,31 @@ import os
 import selectors
 import shlex
 import signal
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import closing, nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import anyio
 
-from kube_actors.host import runs_processes
-from kube_actors.machine.skipping import ProcessTree, SkippingLoop, traced
+from kube_actors.host import runs_processes, skipped_time, skipping_obstacle, skipping_status
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
-from kube_actors.operators.runners.skipping import Choice, choose_time
 
 
 class Command:
-    """An operator in any language that runs as a child process, in real time.
+    """An operator in any language that runs as a child process.
 
     ``command`` is a shell command line or a list of arguments. It inherits this process's
     environment, plus ``env`` and $KUBECONFIG. In-cluster configuration works too, if Linux allows a
     mount namespace for the pod's files. The cluster's clock runs ``pace`` times as fast as the
     operator's, which speeds up leases, CronJobs and back-offs.
 
-    With ``skip_idle``, the clocks of a Go program and of the cluster jump ahead together whenever
-    both wait. That is the default for Go; where it is not possible, the result says why.
+    With ``skip_idle``, the clocks of its processes and of the cluster jump ahead together whenever
+    all wait. That is the default without a pace; where it is not possible, the result says why.
     """
 
     quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
@@ -50,10 +48,13 @@ class Command:
             raise ValueError("testing an operator as a command needs Linux: use WSL or a VM")
         if not command or not 1 <= pace <= 100:
             raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
+        if skip_idle and pace != 1:
+            raise ValueError("skipping idle time keeps both clocks equal, so it takes no pace")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
         self._env = dict(env or {})
         self.pace = pace
-        self._time = choose_time(self._line, skip_idle, pace)
+        self._wants_skipping = skip_idle is not False and pace == 1
+        self._notes: list[str] = []
         if self.skips_idle:
             # Waiting is cheap, and an operator is silent while it awaits a timeout of 30 s.
             self.linger_s = 35.0
@@ -61,12 +62,13 @@ class Command:
     @property
     def skips_idle(self) -> bool:
         """True if runs are expected to skip their idle time, and so to keep a core busy."""
-        return self._time.traces and self._time.expects_go
+        return self._wants_skipping and not skipping_obstacle()
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
-        make_loop = SkippingLoop if self._time.traces else partial(_ScaledTimeLoop, self.pace)
-        anyio.run(main, backend_options={"loop_factory": make_loop})
+        self._notes.clear()
+        with skipped_time(self._notes.append) if self._wants_skipping else nullcontext():
+            anyio.run(main, backend_options={"loop_factory": partial(_ScaledTimeLoop, self.pace)})
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return no options: a cluster with real sockets must not derive its keys from a seed."""
@@ -80,7 +82,7 @@ class Command:
         }
         config = {"KUBECONFIG": stage.kubeconfig(stage.cluster.url), "PYTHONUNBUFFERED": "1"}
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
-        return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._time)
+        return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._notes)
 
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
@@ -88,15 +90,14 @@ class Command:
 
 
 class _Process:
-    def __init__(self, line: str, env: Mapping[str, str], stage: Stage, time: Choice) -> None:
+    def __init__(self, line: str, env: Mapping[str, str], stage: Stage, notes: list[str]) -> None:
         self._namespaces = Namespaces(stage)
         env = {**env, **self._namespaces.environment()}
         command = self._namespaces.command(("/bin/sh", "-c", line))
-        self._spawn = behind_shell(traced(command) if time.traces else command, Path.cwd(), env)
+        self._spawn = behind_shell(command, Path.cwd(), env)
         self._output = stage.output
         self._note = stage.note
-        self._time = time
-        self._tree: ProcessTree | None = None
+        self._notes = notes
         self._refused = stage.refused
         self._exit_code = 0
         self._last_line = ""
@@ -106,39 +107,22 @@ class _Process:
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
             self._group = ProcessGroup(self._spawn)
             watch.admit(self._group, self._on_output, self._on_exit)
-            with self._skipping():
+            try:
                 async with anyio.create_task_group() as tasks:
                     self._scope = tasks.cancel_scope
                     tasks.start_soon(self._namespaces.serve)
                     tasks.start_soon(watch_refusals, self._group.pid, self._refused)
                     await watch.run()
+            finally:
+                self._note_skipping()
         if self._exit_code in (126, 127):  # The shell's codes for not executable and not found.
             raise ValueError(f"the operator cannot be run: {self._last_line}")
         return f"exit code {self._exit_code}: {self._last_line}".rstrip(": ")
 
-    @contextmanager
-    def _skipping(self) -> Iterator[None]:
-        """Let the loop skip the process's idle time inside the block, or note why it cannot."""
-        loop = asyncio.get_running_loop()
-        if not isinstance(loop, SkippingLoop):
-            if self._time.obstacle and self._time.expects_go:
-                self._note(
-                    f"it ran in real time, as idle time cannot be skipped: {self._time.obstacle}"
-                )
-            yield
-            return
-
-        def blocked(reason: str) -> None:
-            if self._time.expects_go or loop.skipped_s:
-                self._note(f"some waiting was in real time: {reason}")
-
-        self._tree = ProcessTree(self._group.pid, self._namespaces.served_ports, blocked)
-        try:
-            with loop.following(self._tree):
-                yield
-        finally:
-            if loop.skipped_s:
-                self._note("idle time was skipped")
+    def _note_skipping(self) -> None:
+        status = skipping_status()
+        for text in (*["idle time was skipped"] * bool(status.jumps), *status.notes, *self._notes):
+            self._note(text)
 
     def _on_output(self, stream: str, data: bytes) -> None:
         self._output.write(data)
@@ -153,8 +137,6 @@ class _Process:
         self._group.signal(signal.SIGKILL)
 
     def busy(self) -> bool:
-        if self._tree:
-            return self._tree.is_running()
         return any(map(_is_runnable, group_members(self._group.pid)))
 
 
@@ -162,7 +144,7 @@ def _is_runnable(pid: int) -> bool:
     try:
         threads = Path(f"/proc/{pid}/task").iterdir()
         states = ((thread / "stat").read_text().rpartition(") ")[2][0] for thread in threads)
-        return any(state in "RD" for state in states)  # Running, or waiting for the disk.
+        return any(state in "RDt" for state in states)  # Running, or awaiting a disk or the tracer.
     except OSError:
         # It has just exited, which wakes the process that waited for it.
         return True

@@ -45,10 +45,6 @@ class Namespaces:
         has_proxy = self._stage.servers and self._private
         return proxy_environment(self._stage, self._api_port) if has_proxy else {}
 
-    def served_ports(self) -> set[int] | None:
-        """Return the ports that this process serves; None if the operator reaches no others."""
-        return None if self._private else {self._api_port}
-
     @contextmanager
     def prepared(self) -> Iterator[None]:
         """Write the pod's files, and open the control socket for the namespace setup script."""

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kube_actors import Cluster, faults
-from kube_actors.machine.skipping import skipping_obstacle
+from kube_actors.host import skipping_obstacle
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.node.real.site import SERVE, Site
 

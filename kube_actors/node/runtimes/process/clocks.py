@@ -1,4 +1,4 @@
-"""Clock skew for the processes of real pods."""
+"""Clock skew and drift for the processes of real pods. Drift needs skipped time."""
 
 import os
 import signal
@@ -8,37 +8,39 @@ from typing import Final
 
 import anyio
 
-from kube_actors.machine.skipping import WALL_CLOCKS, ShiftedClocks, can_shift_now
+from kube_actors import host
+from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.process.group import family
 from kube_actors.node.runtimes.process.pod import ProcessPod
 
 _SCAN_S, _STOP_POLL_S = 0.1, 0.002
 _STOP_POLLS: Final = 25
+_TRUE: Final = (0.0, 1.0)
 
 
 class PodClocks:
-    """Keeps the wall clock of each process in ``pods()`` at its pod's offset."""
+    """Keeps the clocks of each process in ``pods()`` at its pod's offset and rate."""
 
     def __init__(
         self, pods: Callable[[], Iterable[ProcessPod]], is_paused: Callable[[ProcessPod], bool]
     ) -> None:
         self._pods, self._is_paused = pods, is_paused
-        self._offset_s: Callable[[str], float] | None = None
+        self._clock_of: PodClock | None = None
         self._warn: Callable[[str], None] = lambda text: None
-        self._shifted: dict[int, ShiftedClocks | None] = {}
+        self._shifted: dict[int, host.ShiftedClocks | None] = {}
         self._skewed: set[str] = set()
         self._changed = anyio.Event()
 
-    def skew(self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]) -> None:
-        """Follow the offsets by NAMESPACE/NAME from now on; None restores the true time."""
-        self._offset_s, self._warn = offset_s, warn
+    def skew(self, clock_of: PodClock | None, warn: Callable[[str], None]) -> None:
+        """Follow these clocks from now on; None restores the true time."""
+        self._clock_of, self._warn = clock_of, warn
         self._changed.set()
 
     async def run(self) -> None:
         """Look for new processes while any skew lasts, until cancelled."""
         try:
             while True:
-                with anyio.move_on_after(_SCAN_S if self._offset_s or self._skewed else None):
+                with anyio.move_on_after(_SCAN_S if self._clock_of or self._skewed else None):
                     await self._changed.wait()
                 self._changed = anyio.Event()
                 await self._scan()
@@ -49,32 +51,35 @@ class PodClocks:
         before, self._skewed, present = self._skewed, set(), set()
         for pod in list(self._pods()):
             name = f"{pod.config.namespace}/{pod.config.name}"
-            offset_s = self._offset_s(name) if self._offset_s else 0.0
+            clock = self._clock_of(name) if self._clock_of else _TRUE
             # A fork inherits the offset, so healing has to look for new processes too.
-            if offset_s or name in before:
+            if clock != _TRUE or name in before:
                 groups = [c.group for c in pod.containers if c.group and c.group.pidfd >= 0]
                 pids = [pid for group in groups for pid in family(group.pid)[group.stands_in :]]
-                reached = [await self._shift(pod, pid, offset_s) for pid in pids]
-                if offset_s or not all(reached):
+                reached = [await self._shift(pod, pid, *clock) for pid in pids]
+                if clock != _TRUE or not all(reached):
                     self._skewed.add(name)
                     present.update(pids)
         self._release(present)
 
-    async def _shift(self, pod: ProcessPod, pid: int, offset_s: float) -> bool:
+    async def _shift(self, pod: ProcessPod, pid: int, offset_s: float, rate: float) -> bool:
         """Return False if the process has to be tried again."""
+        if host.is_skipping():
+            host.adjust_clock(pid, offset_s, rate)
+            return True
         if (clocks := self._shifted.get(pid)) and not clocks.is_current():
             self._release(self._shifted.keys() - {pid})
         elif pid in self._shifted:
             if clocks:
-                clocks.shift(offset_s)
+                clocks.adjust(clocks.adjustment.changed(0, offset_s, 1.0))
             return True
         try:
             os.kill(pid, signal.SIGSTOP)
             for _ in range(_STOP_POLLS):
                 await anyio.sleep(_STOP_POLL_S)
-                if can_shift_now(pid):
-                    clocks = self._shifted[pid] = ShiftedClocks(pid, WALL_CLOCKS)
-                    clocks.shift(offset_s)
+                if host.can_shift_now(pid):
+                    clocks = self._shifted[pid] = host.ShiftedClocks(pid)
+                    clocks.adjust(clocks.adjustment.changed(0, offset_s, 1.0))
                     break
         except OSError as error:
             self._shifted[pid] = None

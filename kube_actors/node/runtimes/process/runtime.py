@@ -19,6 +19,7 @@ from attrs import evolve
 
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
+from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
@@ -416,11 +417,9 @@ class ProcessRuntime:
             if was_paused != self._is_paused(pod):
                 self._signal_pause(pod)
 
-    def skew_pods(
-        self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]
-    ) -> None:
-        """Fault injection: shift each pod's wall clock by ``offset_s(NAMESPACE/NAME)``."""
-        self._clocks.skew(offset_s, warn)
+    def skew_pods(self, clock_of: PodClock | None, warn: Callable[[str], None]) -> None:
+        """Fault injection: give each pod's processes its skewed or drifting clock."""
+        self._clocks.skew(clock_of, warn)
 
     def cut_power(self, *, is_orderly: bool) -> None:
         """Halt all pods before ``aclose``. Unless it is orderly, unsynced writes are lost."""
