@@ -10,6 +10,8 @@ from importlib.machinery import BuiltinImporter
 from importlib.util import module_from_spec
 from typing import Any
 
+_IS_LINUX: bool = sys.platform == "linux"
+
 
 def _fresh_time_module() -> Any:
     """Instantiate ``time`` again: the imported module may have been patched already."""
@@ -30,7 +32,7 @@ def real_time() -> float:
     The time-machine library patches every clock function of the interpreter, so this asks the C
     library, or reads the modification time of a new temporary file. Raises OSError.
     """
-    if sys.platform == "linux":  # On skipped time, files are behind the clock.
+    if _IS_LINUX:  # On skipped time, files are behind the clock.
         read_time = ctypes.CDLL(None).time
         read_time.restype = ctypes.c_long
         return float(read_time(None))

@@ -55,7 +55,7 @@ def test_any_command_skips_idle_time_unless_it_has_a_pace():
 
 @pytest.mark.system("kubectl")
 def test_command_falls_back_to_real_time_with_a_note_if_skipping_is_unavailable(monkeypatch):
-    monkeypatch.setattr(session, "skipping_obstacle", lambda: "ptrace is denied")
+    monkeypatch.setattr(session, "_self_test", lambda: "ptrace is denied")
     command = Command(f"{KUBECTL} get --raw '/api/v1/pods?watch=1'", skip_idle=True)
     record = run_once(OperatorTest(command, without="idempotent", quiet_s=0.3, settle_s=3), 0)
     note = "idle time cannot be skipped, so this runs in real time: ptrace is denied"
