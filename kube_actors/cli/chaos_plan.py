@@ -32,6 +32,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         {"type": click.Choice(["loopback", "namespaces"]), "default": "loopback"},
     ),
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
+    "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
     "--rate": ("Requests a second to each Service [default: 10; real time: 1].", {"type": Limit()}),
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
     "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
@@ -105,6 +106,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         namespace=namespace,
         limits=_read_limits(options),
         rate=options["rate"],
+        requests=options["requests"] and soak.read_requests(options["requests"], namespace),
         model=options["model"] or "",
     )
 

@@ -28,8 +28,8 @@ _COLUMN_MIN = 12
 @click.option(
     "--sweep/--no-sweep",
     default=None,
-    help="First try each single fault [default: unless --schedule, --real-time, or --seeds with "
-    "--duration and no limit].",
+    help="First try each single fault [default: unless --schedule, real time that is not "
+    "skipped, or --seeds with --duration and no limit].",
 )
 @click.option("--sweep-only", is_flag=True, help="Run no combinations after the sweep.")
 @click.option(
@@ -38,18 +38,26 @@ _COLUMN_MIN = 12
     help="Apply the remedies and run again [default: unless --real-time].",
 )
 @click.option("--shrink/--no-shrink", default=True, help="Minimize the faults of a failure.")
+@click.option(
+    "--repeats",
+    type=click.IntRange(0, 100),
+    metavar="N",
+    help="Repeat a failing run, and count its recurrences [default: 2 on skipped time, else 0].",
+)
 @campaign_options(runs=1, fault="Inject only these faults or groups of faults.")
 def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     """Run manifests under load and faults, and say what each Service suffers, and why.
 
     Exit codes: 0 passed, 1 failed, 2 invalid input, 130 interrupted.
     """
+    from attrs import evolve
+
     from kube_actors import soak
     from kube_actors.api import StatusError, UnknownKind
 
     test = _Test(campaign, options)
     try:
-        test.run(read_plan(options, campaign.faults))
+        test.run(evolve(read_plan(options, campaign.faults), repeats=options["repeats"]))
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
     except ChildProcessError as error:
@@ -108,7 +116,8 @@ class _Test:
         """Decide whether the sweep runs, and say how to add it if the seeds take its place."""
         from kube_actors.soak import Limits
 
-        if self._options["sweep"] is not None or plan.real_time or plan.schedule:
+        is_slow = plan.real_time and not plan.skip_idle
+        if self._options["sweep"] is not None or is_slow or plan.schedule:
             return bool(self._options["sweep"])
         # A limit is a claim about each single fault, which only the sweep is sure to try.
         if is_given("seeds") and is_given("duration") and plan.limits == Limits():
@@ -140,7 +149,8 @@ class _Test:
         if found:
             replay = self.replays[result.name] = self._replay(result)
             echo_report(found)
-            echo(*(f"  {entry}" for entry in result.schedule.entries), f"replay: {replay}")
+            echo(*(f"  {entry}" for entry in result.schedule.entries))
+            echo(*filter(None, [result.recurrence]), f"replay: {replay}")
 
     def _replay(self, result: "Result") -> str:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""

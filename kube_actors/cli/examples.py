@@ -18,6 +18,7 @@ EXAMPLES: Final = {
     "lost_answer_test.py": "an operator that a lost response breaks (needs pytest, kubernetes)",
     "operator_test.py": "two operators in a simulated cluster with faults (needs pytest)",
     "operators": "operators with one bug each, for `kube-actors test`",
+    "orders": "gunicorn, Celery, Redis and PostgreSQL with three bugs, for `kube-actors chaos run`",
     "raft": "the Raft library on its own",
     "shop": "a Python application with three bugs, and a search that finds them",
     "site_operator": "an operator's repository with a Helm chart and one bug",

@@ -3,6 +3,7 @@
 ``run_once`` runs a ``Plan`` with one seed, on virtual time or with real pods, and ``run_seed`` also
 minimizes the faults of a failure. ``run_sweep`` tries each single fault. ``worst_rows`` says what
 the runs cost each Service, and ``try_remedies`` whether the proposed patches help.
+With ``read_requests``, a run also checks that each acknowledged write was applied exactly once.
 """
 
 from kube_actors.soak.campaign import run_seeds, run_sweep, try_remedies
@@ -10,6 +11,7 @@ from kube_actors.soak.chaos_mesh import read_faults
 from kube_actors.soak.checks import require_checked
 from kube_actors.soak.plan import Limits, Plan, Probe
 from kube_actors.soak.report import finding_of, total_evidence, write_report
+from kube_actors.soak.requests_file import read_requests
 from kube_actors.soak.result import Result
 from kube_actors.soak.runner import run_once, run_seed
 from kube_actors.soak.verdict import HEAD, Row, remarks, table, worst_rows
@@ -23,6 +25,7 @@ __all__ = [
     "Row",
     "finding_of",
     "read_faults",
+    "read_requests",
     "remarks",
     "require_checked",
     "run_once",

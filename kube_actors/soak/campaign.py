@@ -16,7 +16,7 @@ from kube_actors.soak.experiments import Experiment, sweep
 from kube_actors.soak.plan import Plan
 from kube_actors.soak.remedies import Remedy, as_written, patched
 from kube_actors.soak.result import Result
-from kube_actors.soak.runner import ChaosRun, run_seed
+from kube_actors.soak.runner import ChaosRun, repeated, run_seed
 from kube_actors.soak.verdict import Row, compared, patches_of
 
 T = TypeVar("T")
@@ -54,12 +54,13 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
         def run(experiment: Experiment) -> Result:
             schedule = experiment.schedule
             result = forks.fork(schedule) or make_run(schedule).execute()
+            result = repeated(plan, result, lambda: make_run(schedule).execute())
             return evolve(result, group=experiment.group)
 
         yield (baseline := run(_BASELINE))
-        experiments = (
-            [] if baseline.violation else sweep(plan, baseline.application, baseline.scripted)
-        )
+        if baseline.violation:
+            return
+        experiments = sweep(plan, baseline.application, baseline.scripted, baseline.real_pod_faults)
         wanted = (found for found in experiments if not groups or found.group in groups)
         yield from _run_all(run, wanted, jobs)
 
@@ -71,7 +72,7 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
     checks are left out, because they may count replicas.
     """
     manifests = patched(objects_of(plan.manifests), patches_of(rows), plan.namespace)
-    plan = evolve(plan, manifests=manifests, always=(), expect=())
+    plan = evolve(plan, manifests=manifests, always=(), expect=(), repeats=0)
     runs = {
         row.result.group or row.result.name: row.result for row in rows if row.weakness.remedy.patch
     }

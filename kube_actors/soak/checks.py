@@ -3,12 +3,13 @@
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from kube_actors.checkers import Write
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure
 from kube_actors.simulation import linearizability
 from kube_actors.simulation.linearizability import MODELS, HistoryError, Verdict
 from kube_actors.soak.application import Objects, name_of
-from kube_actors.soak.plan import Limits
+from kube_actors.soak.plan import Limits, Requests
 from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import seconds
 
@@ -34,6 +35,30 @@ def exceeded_limits(result: Result, limits: Limits) -> Iterator[Violation]:
         if limits.drain_s is not None and holdup.duration_s > limits.drain_s:
             text = f"it held up {holdup.drain} for {seconds(holdup.duration_s)}. {holdup.refusal}"
             yield _violation(result, "max-drain", text.strip(), result.end_s, name)
+
+
+def mishandled_writes(result: Result, requests: Requests) -> Iterator[Violation]:
+    """Yield one violation if acknowledged writes were lost or applied twice."""
+    if (audit := result.writes) is None or not (audit.lost or audit.duplicated):
+        return
+
+    def describe(writes: Sequence[Write], fate: str) -> str:
+        first, last = writes[0], writes[-1]
+        count = f"{len(writes):,} of {audit.acknowledged:,} acknowledged writes"
+        if len(writes) == 1:
+            return f"{count} was {fate}: {first.value}, sent at {first.sent_s:.1f} s"
+        span = f"{first.value} at {first.sent_s:.1f} s to {last.value} at {last.sent_s:.1f} s"
+        return f"{count} were {fate}, from {span}"
+
+    fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
+    text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
+    if len(audit.lost) == audit.acknowledged:
+        text += ". If that is not so, check that the read's response has the values"
+    elif len(audit.duplicated) == audit.acknowledged:
+        text += ". If the read's response has each value several times, set read.occurrences"
+    target = requests.write.target
+    invariant = "lost-writes" if audit.lost else "duplicate-writes"
+    yield _violation(result, invariant, text, result.end_s, target.service_name)
 
 
 def require_checked(limits: Limits, results: Sequence[Result]) -> None:

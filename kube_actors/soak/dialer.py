@@ -28,6 +28,8 @@ REQUEST_S: Final = 2.0
 _SYN_TIMES_S: Final = (0.0, 1.0)
 _CLIENT: Final = Address("load")
 REAL, PROGRAM, SCRIPTED = "real", "program", "scripted"
+Talk = Callable[[ByteStream], Awaitable[str]]
+"""Uses a connection, and returns why that failed, or an empty string."""
 
 
 class Backend(NamedTuple):
@@ -125,10 +127,18 @@ class Dialer:
             return "" if host.bound("TCP", (backend.ip, backend.port)) else NOT_LISTENING
         return ""
 
-    async def send(self, backend: Backend | None, probe: Probe | None, cluster_ip: str) -> str:
+    async def send(
+        self,
+        backend: Backend | None,
+        probe: Probe | None,
+        cluster_ip: str,
+        talk: Talk | None = None,
+        timeout_s: float = REQUEST_S,
+    ) -> str:
         """Connect, send the probe's request if there is one, and return why that failed, or "".
 
         Without a ``backend``, the probe goes to ``cluster_ip``, and a real proxy chooses the pod.
+        ``talk`` replaces the probe's request.
         """
         known = self._obstacle(backend) if backend else ""
         dial: Callable[[], Awaitable[ByteStream]]
@@ -140,8 +150,10 @@ class Dialer:
         else:
             dial = partial(connect_tcp, backend.ip, backend.port)
         try:
-            with anyio.fail_after(REQUEST_S):
+            with anyio.fail_after(timeout_s):
                 async with await dial() as stream:
+                    if talk:
+                        return await talk(stream)
                     return await _get(stream, probe) if probe else known
         except ConnectionRefusedError:
             return known or (NOT_LISTENING if backend else "were refused")

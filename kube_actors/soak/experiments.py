@@ -15,6 +15,7 @@ _KILL_S: Final = 420.0
 """Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
 _DRAIN_S: Final = 120.0
 _PROGRAM_S: Final = 40.0
+_MEMBERS_MAX: Final = 5
 _PAST_LIMIT_S: Final = 10.0
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
 
@@ -59,7 +60,26 @@ def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
         yield faults.DiskSlow(pod, 2.0)
 
 
-def sweep(plan: Plan, app: Application, scripted: Collection[str]) -> list[Experiment]:
+def _real_pod_faults(
+    workload: Workload, possible: Collection[str]
+) -> Iterator[tuple[Fault, float | None]]:
+    """Yield a crash, a pause and a partition of a real pod, with their durations.
+
+    Names and roles of pods differ between runs. Only the members of a StatefulSet keep their names,
+    and any of them may be the leader.
+    """
+    pods = [f"1 of {workload.selector}"]
+    if workload.kind == "StatefulSet":
+        pods = sorted(map(name_of, workload.pods))[:_MEMBERS_MAX]
+    for pod in pods:
+        yield faults.ContainerExit(pod, 137), None
+        lasting = (faults.Pause(pod), faults.Partition(pod))
+        yield from ((fault, _PROGRAM_S) for fault in lasting if fault.name in possible)
+
+
+def sweep(
+    plan: Plan, app: Application, scripted: Collection[str], real_pod_faults: Collection[str] = ()
+) -> list[Experiment]:
     """Return one experiment for each node, zone, drain, rollout and workload."""
     # A fault must outlast a limit, or the limit could never be exceeded.
     kill_s = max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S)
@@ -73,7 +93,12 @@ def sweep(plan: Plan, app: Application, scripted: Collection[str]) -> list[Exper
             if can_roll(workload.object):
                 yield f"rollout {name}", faults.RolloutRestart(name), None
             yield f"pod of {name}", faults.PodKill(f"1 of {workload.selector}"), None
-            if _runs_program(workload, scripted) and not plan.real_time:
+            if not _runs_program(workload, scripted):
+                continue
+            if plan.real_time:
+                for fault, for_s in _real_pod_faults(workload, real_pod_faults):
+                    yield f"{fault.name} {name}", fault, for_s
+            else:
                 inside = _program_faults(workload, app)
                 yield from ((f"{fault.name} {name}", fault, _PROGRAM_S) for fault in inside)
 
@@ -108,21 +133,30 @@ class _Aim:
     def _one(self, selectors: list[str]) -> str:
         return f"1 of {self.pick(selectors)} seed {self._random.randrange(1000)}"
 
-    def generators(self, *, inside_pods: bool) -> Mapping[str, Callable[[], Fault]]:
-        """Return a generator for each fault that can hit the application."""
+    def generators(self, only: Collection[str] | None) -> Mapping[str, Callable[[], Fault]]:
+        """Return a generator for each fault that can hit the application.
+
+        ``only`` has the faults that reach inside real pods; it is None on virtual time.
+        """
         pick, one, hosts, pods = self.pick, self._one, self._app.hosts, self._pods
 
         replaced, drainable = _replaceable(self._app)
 
-        def host_or_pod() -> str:
-            if inside_pods and self._app.leaders and self._random.random() < 0.5:
-                return pick(self._app.leaders)
-            return one(pods) if inside_pods and self._random.random() < 0.7 else pick(hosts)
+        # A real pod has another name in the next run.
+        leaders = self._app.leaders if only is None else ()
+
+        def reaches(name: str) -> bool:
+            return only is None or name in only
+
+        def host_or_pod(name: str) -> str:
+            if leaders and self._random.random() < 0.5:
+                return pick(leaders)
+            return one(pods) if reaches(name) and self._random.random() < 0.7 else pick(hosts)
 
         def partition() -> Fault:
-            if inside_pods and len(self._programs) > 1 and self._random.random() < 0.5:
+            if reaches("partition") and len(self._programs) > 1 and self._random.random() < 0.5:
                 return faults.Partition(self._random.sample(self._programs, 2))
-            return faults.Partition(host_or_pod(), one_way=self._random.random() < 0.25)
+            return faults.Partition(host_or_pod("partition"), one_way=self._random.random() < 0.25)
 
         found: dict[str, Callable[[], Fault]] = {
             "kill": lambda: faults.Kill(pick([*hosts, *_zones(self._app)])),
@@ -131,29 +165,36 @@ class _Aim:
             "pod-kill": lambda: faults.PodKill(one(replaced)),
             "container-exit": lambda: faults.ContainerExit(one(pods), pick((1, 137))),
             "oom-kill": lambda: faults.OomKill(one(pods)),
-            "pause": lambda: faults.Pause(host_or_pod()),
+            "pause": lambda: faults.Pause(host_or_pod("pause")),
             "partition": partition,
-            "loss": lambda: faults.Loss(host_or_pod(), pick((0.05, 0.2, 0.5))),
-            "delay": lambda: faults.Delay(host_or_pod(), pick((0.02, 0.1, 0.5))),
+            "loss": lambda: faults.Loss(host_or_pod("loss"), pick((0.05, 0.2, 0.5))),
+            "delay": lambda: faults.Delay(host_or_pod("delay"), pick((0.02, 0.1, 0.5))),
         }
         if self._rollable:
             found["rollout-restart"] = lambda: faults.RolloutRestart(pick(self._rollable))
-        if inside_pods and (programs := self._programs):
-            found |= {
+        inside: dict[str, Callable[[], Fault]] = {}
+        if programs := self._programs:
+            inside |= {
                 "clock-skew": lambda: faults.ClockSkew(one(programs), pick((-60, -5, 5, 60))),
                 "dns-error": lambda: faults.DnsError(one(programs)),
                 "http-abort": lambda: faults.HttpAbort(
                     one(programs), phase="response", probability=0.3
                 ),
             }
-        if inside_pods and (writers := self._writers):
-            found["disk-slow"] = lambda: faults.DiskSlow(one(writers), pick((0.05, 0.3, 2.0)))
-            found["disk-full"] = lambda: faults.DiskFull(one(writers))
+        if writers := self._writers:
+            inside["disk-slow"] = lambda: faults.DiskSlow(one(writers), pick((0.05, 0.3, 2.0)))
+            inside["disk-full"] = lambda: faults.DiskFull(one(writers))
+        found |= {name: generate for name, generate in inside.items() if reaches(name)}
         return found if hosts else {}
 
 
 def combination(
-    plan: Plan, seed: int, app: Application, masters: int, scripted: Collection[str]
+    plan: Plan,
+    seed: int,
+    app: Application,
+    masters: int,
+    scripted: Collection[str],
+    real_pod_faults: Collection[str] = (),
 ) -> Schedule:
     """Generate overlapping faults, of which most hit the application and some the cluster.
 
@@ -163,7 +204,7 @@ def combination(
         UnsupportedFault: One of ``plan.faults`` cannot be generated for this application.
     """
     random, wanted, duration_s = Random(f"{seed}/application"), plan.faults, plan.duration_s
-    aimed = _Aim(app, scripted, random).generators(inside_pods=not plan.real_time)
+    aimed = _Aim(app, scripted, random).generators(real_pod_faults if plan.real_time else None)
     selectors, hosts = _replaceable(app)
     nodes = tuple(node.removeprefix("node/") for node in hosts or app.zones)
     topology = Topology(masters, nodes, tuple(selectors))

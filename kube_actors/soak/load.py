@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Final
 
@@ -20,7 +20,7 @@ from kube_actors.soak.application import (
     pods_by_workload,
     state_of,
 )
-from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Backend, Dialer
+from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Backend, Dialer, Talk
 from kube_actors.soak.plan import Probe
 from kube_actors.soak.traffic import (
     NO_ENDPOINT,
@@ -44,6 +44,8 @@ class _Target:
     port_name: str | None = None
     cluster_ip: str = ""
     probe: Probe | None = None
+    write: Callable[[], Awaitable[str]] | None = None
+    turn: int = 0
     backends: tuple[Backend, ...] = ()
     endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
@@ -51,11 +53,11 @@ class _Target:
     requests: list[tuple[float, float, bool]] = Factory(list)
 
 
-def require_port(probe: Probe, service: Object) -> None:
+def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
     """Raise ValueError unless a probe can be sent to the Service."""
     ports = [port["port"] for port in service["spec"].get("ports", ())]
     if service["spec"].get("clusterIP", "None") == "None" or probe.port not in ports:
-        raise ValueError(f"probe {probe}: the Service has no cluster IP, or not that port")
+        raise ValueError(f"{origin} {probe}: the Service has no cluster IP, or not that port")
 
 
 class Load:
@@ -64,26 +66,62 @@ class Load:
     def __init__(self, dialer: Dialer, rate: float, lag_s: float, random: Random) -> None:
         self._dialer, self._rate, self._lag_s, self._random = dialer, rate, lag_s, random
         self._targets: dict[str, _Target] = {}
+        self._routes: dict[Probe, _Target] = {}
         self._pods: dict[str, Object] = {}
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
+        self._is_stopped = False
+
+    def route(self, probe: Probe, app: Application, objects: Objects) -> None:
+        """Follow a Service's endpoints for ``send``. Raises ValueError if its pods are scripted."""
+        self.pods_changed(objects)
+        name = probe.service_name
+        target = self._routes[probe] = self._target(name, probe, app, objects)
+        if any(backend.kind == SCRIPTED for backend in target.backends):
+            raise ValueError(
+                f"--requests: the pods of {name} are scripted, so they keep no data: "
+                "name their program in --images"
+            )
+
+    def add_writes(self, probe: Probe, write: Callable[[], Awaitable[str]]) -> None:
+        """Before ``aim``, make ``write`` the load of a routed Service. It returns why it failed."""
+        self._routes[probe].write = write
+        self._targets[f"service/{probe} (writes)"] = self._routes[probe]
+
+    async def send(self, probe: Probe, talk: Talk, timeout_s: float) -> str:
+        """Connect to the next endpoint of a routed Service, and return why ``talk`` failed."""
+        target, backend = self._routes[probe], None
+        if not self._dialer.has_real_proxy:
+            _catch_up(target, anyio.current_time())
+            if not target.backends:
+                return NO_ENDPOINT
+            target.turn += 1
+            backend = target.backends[target.turn % len(target.backends)]
+        return await self._dialer.send(backend, probe, target.cluster_ip, talk, timeout_s)
+
+    def _target(
+        self, name: str, probe: Probe | None, app: Application, objects: Objects
+    ) -> _Target:
+        spec = next(found["spec"] for found in objects["services"] if name_of(found) == name)
+        ports = (
+            port.get("name", "")
+            for port in spec.get("ports", ())
+            if port["protocol"] == "TCP" and (probe is None or port["port"] == probe.port)
+        )
+        ip = spec.get("clusterIP", "")
+        target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
+        target.backends = self._endpoints(target, _slices(objects))
+        target.endpoints = len({backend.pod for backend in target.backends})
+        return target
 
     async def aim(self, app: Application, probes: Sequence[Probe], objects: Objects) -> list[str]:
         """Choose the targets. Returns a warning for each Service that is down before any fault."""
-        services = {name_of(service): service["spec"] for service in objects["services"]}
-        probed = [(f"service/{probe.namespace}/{probe.service}", probe) for probe in probes]
-        plain = [(name, None) for name in app.services if name not in dict(probed)]
+        probed = [(probe.service_name, probe) for probe in probes]
+        loaded = {*dict(probed), *(target.service for target in self._targets.values())}
+        plain = [(name, None) for name in app.services if name not in loaded]
         self.pods_changed(objects)
         warnings = []
         for name, probe in (*probed, *plain):
-            ports = (
-                port.get("name", "")
-                for port in services[name].get("ports", ())
-                if port["protocol"] == "TCP" and (probe is None or port["port"] == probe.port)
-            )
-            ip = services[name].get("clusterIP", "")
-            target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
-            target.backends = self._endpoints(target, _slices(objects))
-            target.endpoints = len({backend.pod for backend in target.backends})
+            target = self._target(name, probe, app, objects)
             if not probe and (reason := await self._first_failure(target)):
                 warnings.append(f"{name} is not measured: before any fault, requests {reason}")
             else:
@@ -118,7 +156,8 @@ class Load:
         """Take over each Service's new endpoints after a lag."""
         self.wake()
         slices = _slices(objects)
-        for target in self._targets.values():
+        reads = (target for target in self._routes.values() if not target.write)
+        for target in (*self._targets.values(), *reads):
             latest = target.updates[-1][1] if target.updates else target.backends
             if target.service and (backends := self._endpoints(target, slices)) != latest:
                 due_s = anyio.current_time() + draw_lag_s(self._random, self._lag_s)
@@ -143,13 +182,14 @@ class Load:
         self._idle.cancel()
 
     async def run(self, tasks: TaskGroup) -> None:
-        """Send requests until cancelled."""
+        """Send requests until ``stop``."""
         began_s = anyio.current_time()
         while True:
             await anyio.sleep_until(now_s := began_s + self._sent / self._rate)
+            if self._is_stopped:
+                return
             for target in self._targets.values():
-                while target.updates and target.updates[0][0] <= now_s:
-                    target.backends = target.updates.popleft()[1]
+                _catch_up(target, now_s)
                 self._request(target, self._sent, tasks)
             self._sent += 1
             if (
@@ -158,11 +198,15 @@ class Load:
             ):
                 await self._fast_forward(began_s, outcomes)
 
+    def stop(self) -> None:
+        """Begin no further request."""
+        self._is_stopped = True
+
     def _steady_outcomes(self) -> list[tuple[_Target, list[str]]] | None:
         """Return the failure, or "", of each endpoint; None if chance or a program decides it."""
         targets, dialer = self._targets.values(), self._dialer
         kinds = {backend.kind for target in targets for backend in target.backends}
-        if dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
+        if self._routes or dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
             return None
         outcomes = [(target, self._outcomes(target)) for target in targets]
         return None if any(NOT_LISTENING in reasons for _, reasons in outcomes) else outcomes
@@ -190,7 +234,9 @@ class Load:
 
     def _request(self, target: _Target, number: int, tasks: TaskGroup) -> None:
         backends, dialer = target.backends, self._dialer
-        if target.probe and dialer.has_real_proxy:
+        if target.write:
+            tasks.start_soon(self._write, target, number, target.write)
+        elif target.probe and dialer.has_real_proxy:
             tasks.start_soon(self._send, target, number, None)
         elif not (backends and target.service):
             self._record(target, number, self._outcomes(target)[0], 0.0)
@@ -203,6 +249,14 @@ class Load:
         began_s = anyio.current_time()
         reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
         self._record(target, number, reason, anyio.current_time() - began_s)
+
+    async def _write(
+        self, target: _Target, number: int, write: Callable[[], Awaitable[str]]
+    ) -> None:
+        began_s = anyio.current_time()
+        reason = await write()
+        latency_s = anyio.current_time() - began_s
+        self._record(target, number, TIMED_OUT if latency_s > REQUEST_S else reason, latency_s)
 
     def _record(self, target: _Target, number: int, reason: str, latency_s: float) -> None:
         if reason:
@@ -230,8 +284,16 @@ class Load:
 
     def probe_requests(self) -> dict[str, list[tuple[float, float, bool]]]:
         """Return each probe's requests, as (time, latency, succeeded)."""
-        targets = self._targets.values()
-        return {str(target.probe): sorted(target.requests) for target in targets if target.probe}
+        return {
+            name.removeprefix("service/"): sorted(target.requests)
+            for name, target in self._targets.items()
+            if target.probe
+        }
+
+
+def _catch_up(target: _Target, now_s: float) -> None:
+    while target.updates and target.updates[0][0] <= now_s:
+        target.backends = target.updates.popleft()[1]
 
 
 def _slices(objects: Objects) -> Objects:

@@ -1,14 +1,17 @@
 """What a chaos test runs, and the limits by which it judges."""
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
 
 from attrs import Factory, frozen
 
 from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
 from kube_actors.operators import Check
+
+VALUE: Final = "$VALUE"
+"""Stands for the unique value in a ``Request``."""
 
 
 @frozen
@@ -28,8 +31,47 @@ class Probe:
             raise ValueError(f"{text!r} is not a probe: write [NAMESPACE/]SERVICE:PORT[/PATH]")
         return cls(found[1] or namespace, found[2], int(found[3]), found[4] or "/")
 
+    @property
+    def service_name(self) -> str:
+        """Its Service, as ``service/NAMESPACE/NAME``."""
+        return f"service/{self.namespace}/{self.service}"
+
     def __str__(self) -> str:
         return f"{self.namespace}/{self.service}:{self.port}{self.path}"
+
+
+@frozen
+class Request:
+    """An HTTP request through a Service. Its path, headers and body may contain ``VALUE``."""
+
+    target: Probe
+    method: str
+    headers: Mapping[str, str]
+    body: str
+
+    @property
+    def has_value(self) -> bool:
+        """Whether it contains ``VALUE``."""
+        return any(VALUE in text for text in (self.target.path, self.body, *self.headers.values()))
+
+
+@frozen
+class Requests:
+    """A write of a unique value, and a read of all values or, if it has ``VALUE``, of one.
+
+    Attributes:
+        acknowledgements: The statuses that acknowledge a write.
+        occurrences: How often the read's response has a value that was applied once.
+        settle_s: For how long the read must not change before a missing write counts as lost.
+        watch_s: For how long it must not change if none is missing, to catch late duplicates.
+    """
+
+    write: Request
+    read: Request
+    acknowledgements: Collection[int]
+    occurrences: int
+    settle_s: float
+    watch_s: float
 
 
 @frozen
@@ -62,6 +104,8 @@ class Plan:
         rate: The requests per second to each Service: by default 10, or 1 in real time.
         model: The name of the model for the pods' history; by default the first that fits it.
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
+        requests: The writes to send as load, and the read that checks them after recovery.
+        repeats: How often a failing run is repeated; by default twice on skipped time, else never.
     """
 
     manifests: Sequence[Any]
@@ -83,3 +127,5 @@ class Plan:
     rate: float | None = None
     model: str = ""
     skip_idle: bool = False
+    requests: Requests | None = None
+    repeats: int | None = None

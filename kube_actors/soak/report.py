@@ -19,8 +19,17 @@ from kube_actors.simulation.report import (
 )
 from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import Traffic, seconds
-from kube_actors.soak.verdict import HEAD, Row, patches_of, remarks, table, worst_rows
+from kube_actors.soak.verdict import (
+    HEAD,
+    Row,
+    patches_of,
+    remarks,
+    summarize_writes,
+    table,
+    worst_rows,
+)
 
+_WRITES_MAX: Final = 20
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
 
@@ -28,8 +37,10 @@ _DETAILED_MAX: Final = 200
 def finding_of(result: Result, replay: str) -> Finding:
     """Return a failed run's violation, with its schedule and the command that repeats it."""
     assert result.violation is not None
-    entries = (f"  {entry}" for entry in result.schedule.entries)
-    return Finding.of(result.name, result.seed, result.violation, replay, entries)
+    details = [f"  {entry}" for entry in result.schedule.entries]
+    if result.repeats:
+        details.append(result.recurrence)
+    return Finding.of(result.name, result.seed, result.violation, replay, details)
 
 
 def total_evidence(results: Sequence[Result]) -> Evidence:
@@ -87,6 +98,8 @@ def write_report(
 
 
 def _observations(result: Result) -> Iterator[Block]:
+    if result.writes:
+        yield summarize_writes([result.writes])
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
     series = [Series(f"Failed requests a second to {name}", _steps(hurt[name])) for name in hurt]
     for name, counts in result.ready.items():
@@ -107,6 +120,13 @@ def _observations(result: Result) -> Iterator[Block]:
             for reason, count in found.reasons.most_common()
         ],
     )
+    if (audit := result.writes) and (audit.lost or audit.duplicated):
+        fates = [(write, "lost") for write in audit.lost[:_WRITES_MAX]]
+        fates += [(write, "applied twice or more") for write in audit.duplicated[:_WRITES_MAX]]
+        yield Table(
+            (f"Acknowledged write (up to {_WRITES_MAX} of each kind)", "sent at", "outcome"),
+            [(write.value, f"{write.sent_s:.1f} s", fate) for write, fate in fates],
+        )
     lines = [(begin_s, "FAULT", text) for begin_s, _, text in result.injected] + result.pod_logs
     lines.sort(key=lambda line: line[0])
     if result.pod_logs:

@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from attrs import Factory, define
 
+from kube_actors.checkers import WriteAudit
 from kube_actors.faults import Fault, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
@@ -50,6 +51,10 @@ class Result:
         properties: What the pods reported.
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
+        real_pod_faults: The names of the faults inside a pod that reach its real pods.
+        writes: What became of the writes of ``Plan.requests``, if they were checked.
+        repeats: How often the run was repeated because it failed.
+        recurrences: How many of those repeats violated the same invariant.
     """
 
     seed: int
@@ -73,6 +78,16 @@ class Result:
     scripted: set[str] = Factory(set)
     warnings: list[str] = Factory(list)
     evidence: Evidence = Factory(Evidence)
+    real_pod_faults: frozenset[str] = frozenset()
+    writes: WriteAudit | None = None
+    repeats: int = 0
+    recurrences: int = 0
+
+    @property
+    def recurrence(self) -> str:
+        """How often its violation recurred, as a phrase; empty if the run was not repeated."""
+        count = f"{self.recurrences} of {self.repeats} repeat{'s' * (self.repeats != 1)}"
+        return f"recurred in {count}" if self.repeats else ""
 
     @property
     def name(self) -> str:

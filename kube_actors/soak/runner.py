@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from random import Random
 from typing import Any, Final
 
@@ -11,7 +12,7 @@ from attrs import evolve
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
-from kube_actors.client import objects_of
+from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
@@ -27,12 +28,13 @@ from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
 from kube_actors.simulation import minimize
 from kube_actors.simulation.runner import ClusterRun, settle
-from kube_actors.soak import application
+from kube_actors.soak import application, real_pods
 from kube_actors.soak.application import READY, WORKLOAD_PLURALS, Application, Objects
 from kube_actors.soak.checks import (
     changed_object,
     check_history,
     exceeded_limits,
+    mishandled_writes,
     offender,
     violated_properties,
 )
@@ -41,15 +43,19 @@ from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
 from kube_actors.soak.experiments import combination
 from kube_actors.soak.load import Load, require_port
 from kube_actors.soak.misses import may_miss
-from kube_actors.soak.plan import Plan
+from kube_actors.soak.placement import Placement, Rehearsal
+from kube_actors.soak.plan import Plan, Requests
 from kube_actors.soak.pod_logs import PodLogs
 from kube_actors.soak.result import Hit, Holdup, Result
+from kube_actors.soak.writer import Unchecked, Writer
 
 _PERIOD_S: Final = 1.0
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
 _RATE: Final = 10.0
 _SHRINK_RUNS_MAX: Final = 20
+_REPEATS: Final = 2
+_FIRST_WRITE_S: Final = 60.0
 _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chaos-run"}}
 _APPLICATION_TARGETS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 
@@ -65,9 +71,10 @@ def run_once(plan: Plan, seed: int) -> Result:
 def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     """Run a chaos test with one seed and, if it fails, minimize its fault schedule.
 
-    Returns the smallest failing run that was found. A run in real time is not minimized.
+    Returns the smallest failing run that was found. A run in real time is repeated instead.
     """
     result = run_once(plan, seed)
+    result = repeated(plan, result, partial(run_once, plan, seed))
     if (found := result.violation) is None or plan.real_time or not shrink:
         return result
 
@@ -86,6 +93,36 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     return minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX).failure
 
 
+def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
+    """If a run failed, ``run`` it again as often as the plan says, and count the recurrences."""
+    if result.violation is None:
+        return result
+    repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
+    violations = [run().violation for _ in range(repeats)]
+    same = [
+        found for found in violations if found and found.invariant == result.violation.invariant
+    ]
+    return evolve(result, repeats=repeats, recurrences=len(same))
+
+
+async def _apply(plan: Plan, client: Client) -> None:
+    """Apply the manifests, after the namespaces that they use and do not define."""
+    manifests = objects_of(plan.manifests)
+    used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in manifests}
+    for name in sorted(used - {"default"}, key=str):
+        await client.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    await client.apply(plan.manifests, namespace=plan.namespace)
+    for probe in plan.probes:
+        require_port(probe, await client.get("services", probe.service, probe.namespace))
+    for request in (plan.requests.write, plan.requests.read) if plan.requests else ():
+        target = request.target
+        try:
+            service = await client.get("services", target.service, target.namespace)
+        except StatusError as error:
+            raise ValueError(f"--requests: {target}: {error.message}") from None
+        require_port(target, service, "--requests:")
+
+
 class ChaosRun(ClusterRun[Result]):
     """The run of a plan. A fork from its checkpoint takes a schedule as its request.
 
@@ -101,6 +138,12 @@ class ChaosRun(ClusterRun[Result]):
         self._plan, self._result = plan, Result(seed)
         self._may_miss, self._may_lose_pods = may_miss, may_lose_pods
         self._before: Objects = {}
+        self._writer: Writer | None = None
+        self._placement: Placement | None = None
+        self._kill_warnings: list[str] = []
+        if plan.real_time:
+            nodes = self.make_cluster().config.nodes
+            self._placement = Placement(Rehearsal(seed, nodes, partial(_apply, plan)).execute())
 
     def make_cluster(self) -> Cluster:
         """Return the plan's cluster."""
@@ -108,6 +151,9 @@ class ChaosRun(ClusterRun[Result]):
         arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
         arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
         arguments["timings"] = evolve(arguments["timings"], lazy_leases=not plan.real_time)
+        if self._placement:
+            plugins = arguments.get("scheduler_plugins", ())
+            arguments["scheduler_plugins"] = [*plugins, self._placement.plugin]
         return Cluster(**arguments)
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
@@ -130,7 +176,10 @@ class ChaosRun(ClusterRun[Result]):
         self._load = Load(dialer, rate, lag_s, Random(f"{self.seed}/load"))
         self._logs = PodLogs(cluster.faults.machines, self.tasks)
         cluster.faults.listeners.append(self._load.wake)
-        await self._apply()
+        nodes, no_disks = real_pods.real_nodes(cluster), "in real time, claims are directories"
+        if nodes and plan.skip_idle:
+            no_disks = await real_pods.use_disks(cluster.client, nodes, objects_of(plan.manifests))
+        await _apply(plan, cluster.client)
         await self.tasks.start(self._follow)
         objects = self._mirror.objects()
         if misspelt := find_unknown_name((*plan.always, *plan.expect), objects):
@@ -140,6 +189,14 @@ class ChaosRun(ClusterRun[Result]):
             await anyio.sleep(_AUTOSCALER_S)
         await self._settle("start", plan.always)
         result.application = Application.of(objects := self._mirror.objects())
+        result.real_pod_faults = real_pods.pod_faults(cluster)
+        if self._placement:
+            result.warnings += self._placement.finish(result.application)
+        if nodes:
+            self._kill_warnings = real_pods.spared_volumes(result.application, objects, no_disks)
+        if plan.requests:
+            await self._begin_writes(plan.requests)
+            objects = self._mirror.objects()
         result.warnings += await self._load.aim(result.application, plan.probes, objects)
         result.scripted = {
             container["image"]
@@ -148,18 +205,20 @@ class ChaosRun(ClusterRun[Result]):
             if dialer.kind_of(pod, container["image"]) == SCRIPTED
         }
 
-    async def _apply(self) -> None:
-        """Apply the manifests, after the namespaces that they use and do not define."""
-        plan, client = self._plan, self.cluster.client
-        manifests = objects_of(plan.manifests)
-        used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in manifests}
-        for name in sorted(used - {"default"}, key=str):
-            await client.apply(
-                {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
-            )
-        await client.apply(plan.manifests, namespace=plan.namespace)
-        for probe in plan.probes:
-            require_port(probe, await client.get("services", probe.service, probe.namespace))
+    async def _begin_writes(self, requests: Requests) -> None:
+        target, objects = requests.write.target, self._mirror.objects()
+        for probe in dict.fromkeys((target, requests.read.target)):
+            self._load.route(probe, self._result.application, objects)
+        # A UID follows the seed on virtual time, and is new in each real run.
+        service = await self.cluster.client.get("services", target.service, target.namespace)
+        tag = service["metadata"]["uid"][:6]
+        self._writer = Writer(requests, self._load, tag, lambda: self.now_s)
+        self._load.add_writes(target, self._writer.write)
+        try:
+            await self._writer.begin(min(_FIRST_WRITE_S, self._plan.recover_s))
+        except Unchecked as error:
+            self._violate("unchecked-writes", str(error), target.service_name)
+            await anyio.sleep_forever()
 
     async def _follow(self, task_status: TaskStatus[None]) -> None:
         async with self._mirror.following():
@@ -173,7 +232,14 @@ class ChaosRun(ClusterRun[Result]):
         schedule: Schedule | None = self.checkpoint() or plan.schedule
         if schedule is None:
             masters, self._may_miss = self.cluster.config.masters, True
-            schedule = combination(plan, self.seed, result.application, masters, result.scripted)
+            schedule = combination(
+                plan,
+                self.seed,
+                result.application,
+                masters,
+                result.scripted,
+                result.real_pod_faults,
+            )
         result.schedule = schedule
         self._mirror.on_change = self._changed
         self._changed({"pods"})
@@ -199,6 +265,12 @@ class ChaosRun(ClusterRun[Result]):
                 await settle(rolling, timeout_s=self._plan.recover_s, stable_s=0) or []
             )
         await self._settle("recovery", self._plan.expect)
+        if self._writer and (requests := self._plan.requests):
+            self._load.stop()
+            try:
+                result.writes = await self._writer.audit(self._plan.recover_s)
+            except Unchecked as error:
+                self._violate("unchecked-writes", str(error), requests.read.target.service_name)
 
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry, and note a rejection that makes the run an error."""
@@ -219,6 +291,11 @@ class ChaosRun(ClusterRun[Result]):
             span = injection.begin_s, result.end_s if injection.end_s is None else injection.end_s
             result.injected.append((round(span[0], 6), round(span[1], 6), str(handle)))
             result.hits.append(Hit(*span, handle.fault, (*handle.targets, *handle.peers)))
+            if (
+                handle.fault.name in ("kill", "crash")
+                and result.application.zones.keys() & handle.targets
+            ):
+                result.warnings += self._kill_warnings
             if not self._may_miss:  # A generated fault may well miss.
                 remarks = filter(None, (*handle.warnings, handle.error))
                 result.warnings += (f"{handle.fault}: {text}" for text in remarks)
@@ -236,6 +313,8 @@ class ChaosRun(ClusterRun[Result]):
             found += check_history(result, history, plan.model)
         elif plan.model and not result.violation:
             raise ValueError("--model has nothing to check: no pod wrote to $KUBE_ACTORS_HISTORY")
+        if plan.requests:
+            found += mishandled_writes(result, plan.requests)
         found += exceeded_limits(result, plan.limits)
         result.violation = result.violation or next(iter(found), None)
         return result
@@ -247,6 +326,7 @@ class ChaosRun(ClusterRun[Result]):
             "always": plan.always,
             "expect": plan.expect,
             "probes": plan.probes,
+            "acknowledged writes": self._result.writes,
             "the pods' properties": self._result.properties,
             "max-outage": limits.outage_s is not None,
             "max-errors": (limits.errors, limits.error_share) != (None, None),

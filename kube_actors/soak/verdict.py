@@ -6,6 +6,8 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
+from kube_actors.checkers import WriteAudit
+from kube_actors.soak.dependencies import find_dependencies
 from kube_actors.soak.diagnosis import Weakness, diagnose
 from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import seconds
@@ -107,13 +109,26 @@ def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
     return lines
 
 
+def summarize_writes(audits: Sequence[WriteAudit]) -> str:
+    """Return one line with the totals of some runs' writes."""
+    return (
+        f"writes: {sum(audit.acknowledged for audit in audits):,} acknowledged, of which "
+        f"{sum(len(audit.lost) for audit in audits):,} lost and "
+        f"{sum(len(audit.duplicated) for audit in audits):,} applied twice; "
+        f"{sum(audit.unknown for audit in audits):,} with an unknown outcome"
+    )
+
+
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
-    """Return the warnings of all runs, and the assumptions on which the verdict rests."""
+    """Return what else the runs showed, their warnings, and the verdict's assumptions."""
     warnings = [text for result in results for text in result.warnings]
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
-    lines = [f"warning: {text}" for text in dict.fromkeys(warnings)]
+    lines = [str(dependency) for dependency in find_dependencies(results)]
+    if audits := [result.writes for result in results if result.writes]:
+        lines.append(summarize_writes(audits))
+    lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
     limited = any(name.startswith("max-") for run in results for name in run.evidence.checked)
     if not limited and any(row.weakness.under for row in rows):
         lines.append(

@@ -20,6 +20,7 @@ from kube_actors.cli import main
         ("--seeds 0..1 --duration 20 --max-drain 1m", "sweep", False),
         ("--runs 2 --duration 20", "sweep", False),
         ("--seeds 0..1", "sweep", False),
+        ("--real-time", "seeds", False),
         ("", "sweep", False),
     ],
 )

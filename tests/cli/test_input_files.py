@@ -14,7 +14,7 @@ from kube_actors.cluster import Image, InvalidConfig
 from kube_actors.simulation import FaultSchedule, Recording, run_campaign
 
 PAGE = (Path(__file__).parents[2] / "docs" / "file-formats.md").read_text(encoding="utf-8")
-_, RULES, CATALOGUE = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
+_, _, RULES, CATALOGUE = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
 UP = ("up", "--listen", "127.0.0.1:0", "--masters", "1", "--nodes", "0")
 ADD = ("chaos", "api", "add", "-f")
 STAGE = "\n{apiVersion: kwok.x-k8s.io/v1alpha1, kind: Stage, metadata: {name: s}, spec: {a: 1}}"

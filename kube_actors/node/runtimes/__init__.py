@@ -44,7 +44,11 @@ from kube_actors.node.runtimes.simulated import (
 )
 
 if TYPE_CHECKING:
-    from kube_actors.node.runtimes.process import ProcessRuntime, namespaces_unavailable
+    from kube_actors.node.runtimes.process import (
+        ProcessRuntime,
+        disks_unavailable,
+        namespaces_unavailable,
+    )
     from kube_actors.node.runtimes.properties import Properties, Property, PropertyViolation
 else:
     __getattr__ = lazy_exports(__name__)
@@ -89,6 +93,7 @@ __all__ = [
     "SimulatedSession",
     "Stage",
     "ImageLister",
+    "disks_unavailable",
     "namespaces_unavailable",
     "runs_to_completion",
     "User",

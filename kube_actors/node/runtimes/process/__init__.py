@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
+    from kube_actors.node.runtimes.process.disks import disks_unavailable
     from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
     from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
@@ -28,6 +29,7 @@ __all__ = [
     "ProcessRuntime",
     "Volumes",
     "behind_shell",
+    "disks_unavailable",
     "group_members",
     "last_words",
     "namespaces_unavailable",

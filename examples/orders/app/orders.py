@@ -1,0 +1,84 @@
+"""A shop: the web server accepts orders, and a Celery worker ships each of them once."""
+
+import os
+import time
+from pathlib import Path
+
+import psycopg
+import redis
+from celery import Celery, signals
+from flask import Flask, request
+
+SCHEMA = """
+CREATE UNLOGGED TABLE IF NOT EXISTS orders (id text PRIMARY KEY);
+CREATE UNLOGGED TABLE IF NOT EXISTS shipments (order_id text);
+"""
+TIMEOUTS = {"socket_timeout": 2, "socket_connect_timeout": 2}
+
+statistics = redis.Redis.from_url(os.environ["REDIS_URL"], **TIMEOUTS)
+queue = Celery("orders", broker=os.environ["REDIS_URL"])
+queue.conf.update(
+    broker_transport_options={**TIMEOUTS, "max_retries": 0},
+    broker_connection_max_retries=None,
+    task_publish_retry=False,
+    task_time_limit=60,
+    worker_enable_remote_control=False,
+    beat_schedule={"tick": {"task": "orders.tick", "schedule": 10}},
+)
+connections: dict[int, psycopg.Connection] = {}
+
+
+def sql(query: str, *values: str) -> psycopg.Cursor:
+    """Run a statement in its own transaction, on this process's connection."""
+    pid = os.getpid()
+    if pid not in connections or connections[pid].closed:
+        url = os.environ["DATABASE_URL"]
+        connections[pid] = psycopg.connect(url, autocommit=True, connect_timeout=2)
+    return connections[pid].execute(query, values or None)
+
+
+def create_app() -> Flask:
+    sql(SCHEMA).connection.close()
+    app = Flask("orders")
+
+    @app.post("/orders")
+    def order() -> tuple[str, int]:
+        order_id = request.get_json()["id"]
+        sql("INSERT INTO orders (id) VALUES (%s)", order_id)
+        ship.delay(order_id)
+        return "accepted\n", 202
+
+    @app.get("/shipments")
+    def shipments() -> list[str]:
+        return [order_id for (order_id,) in sql("SELECT order_id FROM shipments")]
+
+    @app.errorhandler(psycopg.OperationalError)
+    @app.errorhandler(ship.OperationalError)
+    def unavailable(error: Exception) -> tuple[str, int]:
+        app.logger.error("%s", error)
+        return "try again later\n", 503
+
+    return app
+
+
+@queue.task
+def ship(order_id: str) -> None:
+    time.sleep(1.5)  # Stands for packing the parcel.
+    while True:
+        try:
+            sql("INSERT INTO shipments VALUES (%s)", order_id)
+            statistics.set("last-shipment", order_id)
+            return
+        except (psycopg.OperationalError, redis.RedisError) as error:
+            print(f"retrying {order_id}: {error}")
+            time.sleep(5)
+
+
+@queue.task
+def tick() -> None:
+    """Give an idle worker a task, so that its liveness probe passes."""
+
+
+@signals.task_prerun.connect
+def record_progress(**_: object) -> None:
+    Path("/tmp/last-task").write_text(str(int(time.time())))

@@ -1,0 +1,9 @@
+"""Checkers of what a system's clients observed.
+
+Each is a pure function, and reports only what no outcome of the unanswered requests can explain.
+This package imports no other part of the library.
+"""
+
+from kube_actors.checkers.writes import Write, WriteAudit, audit_writes
+
+__all__ = ["Write", "WriteAudit", "audit_writes"]

@@ -1,0 +1,77 @@
+"""What faults can do to a cluster's real pods, and the volumes with which a kill is a power cut."""
+
+import platform
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube_actors.api import Object
+from kube_actors.api.storage import DISK_PROVISIONER
+from kube_actors.client import Client
+from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.soak.application import Application, Objects, name_of
+
+_CLASS: Final = "standard"
+
+
+def real_nodes(cluster: Cluster) -> list[NodeSpec]:
+    """Return the nodes whose pods are processes or containers."""
+    return [node for node in cluster.config.nodes if node.runtime != "simulated"]
+
+
+def pod_faults(cluster: Cluster) -> frozenset[str]:
+    """Return the names of the faults inside a pod that reach this cluster's real pods."""
+    nodes, names = real_nodes(cluster), set[str]()
+    if nodes and cluster.wiring.fabric is not None:
+        names |= {"partition", "loss", "delay"}
+    if nodes and all(node.runtime != "cri" for node in nodes):
+        names |= {"pause", "clock-skew"} if platform.machine() == "x86_64" else {"pause"}
+    return frozenset(names)
+
+
+async def use_disks(client: Client, nodes: Sequence[NodeSpec], manifests: Sequence[Object]) -> str:
+    """Make the default StorageClass provide disk volumes. Returns why it cannot, or ""."""
+    from kube_actors.node.runtimes import disks_unavailable, namespaces_unavailable
+
+    names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
+    if ("StorageClass", _CLASS) in names:
+        return f"the manifests define the StorageClass {_CLASS}"
+    if any(node.runtime == "cri" or node.isolation == "none" for node in nodes):
+        return "disk volumes need the runtime process or oci, with isolation"
+    if lacking := disks_unavailable() or (namespaces_unavailable() and "mount namespaces"):
+        return f"disk volumes need {lacking}"
+    found = await client.get("storageclasses", _CLASS)
+    metadata = {key: found["metadata"][key] for key in ("name", "annotations")}
+    await client.delete("storageclasses", _CLASS)  # Its provisioner is immutable.
+    await client.create({**found, "metadata": metadata, "provisioner": DISK_PROVISIONER})
+    return ""
+
+
+def spared_volumes(app: Application, objects: Objects, obstacle: str) -> list[str]:
+    """Return a warning for each workload with a volume that keeps unsynced writes in a kill.
+
+    ``obstacle`` is why the default StorageClass provides no disk volumes, or "".
+    """
+    classes = objects.get("storageclasses", ())
+    disks = {c["metadata"]["name"] for c in classes if c["provisioner"] == DISK_PROVISIONER}
+    claims = {
+        name_of(claim): claim["spec"].get("storageClassName")
+        for claim in objects.get("persistentvolumeclaims", ())
+    }
+
+    def spared(pod: Object) -> Iterator[tuple[str, str]]:
+        mounts = (m for found in pod["spec"]["containers"] for m in found.get("volumeMounts", ()))
+        written = {mount["name"] for mount in mounts if not mount.get("readOnly")}
+        for volume in (v for v in pod["spec"].get("volumes", ()) if v["name"] in written):
+            if claim := volume.get("persistentVolumeClaim"):
+                key = f"persistentvolumeclaim/{pod['metadata']['namespace']}/{claim['claimName']}"
+                if claims.get(key) not in disks:
+                    is_default = claims.get(key) == _CLASS
+                    yield volume["name"], obstacle if is_default else "it is not a disk volume"
+            elif volume.keys() & {"emptyDir", "hostPath"}:
+                yield volume["name"], "it is not a claim"
+
+    return [
+        f"a node's kill loses no unsynced write in the volume {volume} of {name}: {why}"
+        for name, workload in app.workloads.items()
+        for volume, why in spared(workload.pods[0])
+    ]
