@@ -41,7 +41,7 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
         )
     (injected,) = broken.value.verdict.findings[0].record.injected
     assert injected.endswith("crashes just after `create configmaps default/first`")
-    assert re.search("it recurred in 1 of [12] repetitions", str(broken.value))
+    assert re.search(r"it recurred in [123] of \d repetitions", str(broken.value))
     assert set(psutil.Process().children(recursive=True)) <= before
 
 

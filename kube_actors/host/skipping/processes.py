@@ -59,6 +59,7 @@ class Process:
     Attributes:
         cpu_ns: Its CPU time when its threads were last read.
         has_run: Whether it has run since its descriptors were last read.
+        shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
     clocks: ShiftedClocks
@@ -67,17 +68,29 @@ class Process:
         self.pid, self.shared = pid, shared
         self.cpu_clock = ~pid << 3 | 2
         self.cpu_ns, self.has_run = -1, True
-        self.is_shifted = False
+        self.is_shifted = self.shares_memory = False
+        self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
 
     def shift_clocks(self) -> None:
         """Put it on the shared clock, at its birth or after ``exec``, which keeps its skew."""
-        kept = self.adjustment
+        kept, self._pending = self._pending or self.adjustment, None
         self._release_memory()
         self.clocks, self.is_shifted = ShiftedClocks(self.pid), True
+        self.shares_memory = False
         self.clocks.skip_to(self.shared.skipped_ns)
         if any(kept):
             self.clocks.adjust(kept)
+
+    def adjust(self, offset_s: float, rate: float) -> float:
+        """Set its skew and drift, and return the factor by which that stretches its waits."""
+        before = self.adjustment
+        changed = before.changed(self.shared.skipped_ns, offset_s, rate)
+        if self.shares_memory:
+            self._pending = changed
+            return 1.0
+        self.clocks.adjust(changed)
+        return before.rate / changed.rate
 
     @property
     def name(self) -> str:

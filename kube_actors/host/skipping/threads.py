@@ -14,6 +14,7 @@ _RESTART_UNLESS_HANDLED: Final = -514
 _INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
 """The results of an interrupted call, with the kernel's internal codes for restarting it."""
 _STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_SLEEPS: Final = b"voluntary_ctxt_switches"
 _COUNTED_MIN_NS: Final = 200_000_000
 """A shorter wait may begin anew at a signal, which saves reading the thread's status."""
 
@@ -49,7 +50,8 @@ class Thread:
 
     def still_sleeps(self) -> bool:
         """Check that nothing has woken it. That is enough if its process has used no CPU time."""
-        return self.is_paused or not self._line or os.pread(self._files[0], 256, 0) == self._line
+        line = os.pread(self._files[0], 256, 0)
+        return not line.startswith(b"running") if self.is_paused else line == self._line
 
     def read(self) -> Wait:
         """Find out what it does now."""
@@ -62,49 +64,56 @@ class Thread:
             self.wait = Wait(hold=f"{self.process.name} does not let itself be inspected")
         except (OSError, ValueError):
             self.wait = WORKING
-        if self.wait.hold:
-            self._line = b""
         return self.wait
 
     def _read(self) -> Wait:
         if len(self._files) < 2:
             self.open()
-        # In this order, a wait that begins between the two reads is read again.
         runs, line = os.pread(self._files[1], 128, 0), os.pread(self._files[0], 256, 0)
         if line.startswith(b"running") or self._is_expiring:
             return WORKING
-        if line == self._line and runs == self._runs:
+        if line == self._line and runs == self._runs and not self._last[1].hold:
             return self._last[1]
+        if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
+            return WORKING
         if not self.process.is_shifted:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
         words = line.split()
         call, arguments = int(words[0]), tuple(int(word, 16) for word in words[1:8])
-        if not (self._goes_on and self._is_last(call, arguments)):
-            self._begin(call, arguments)
+        status = b""
+        if self._sleeps >= 0 and arguments == self._last[0]:
+            status = self._status()
+            if field(status, b"State") == b"t":  # It awaits the tracer, and may then go on.
+                return WORKING
+        if not (self._goes_on and self._is_last(call, arguments, status, 1)):
+            self._begin(call, arguments, status)
         self._line, self._runs = line, runs
         self._goes_on = self._was_paused = False
         return self._last[1]
 
-    def _begin(self, call: int, arguments: Arguments) -> None:
+    def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
         if call != RESTART or arguments != self._last[0]:
             self._call = call
         self._last, self._sleeps = ((), WORKING), -1
         wait = decode(self.process, self.number, self._call, arguments, self._foreign)
         self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
         if wait.left_at or (wait.length_ns >= _COUNTED_MIN_NS and not wait.is_absolute):
-            self._sleeps = self._count_sleeps()
+            self._sleeps = int(field(status or self._status(), _SLEEPS))
 
-    def _count_sleeps(self) -> int:
-        return int(field(read_file(f"{self._directory}/status"), b"voluntary_ctxt_switches"))
+    def _status(self) -> bytes:
+        return read_file(f"{self._directory}/status")
 
-    def _is_last(self, call: int, arguments: Arguments) -> bool:
-        """Check that this is the last wait still, and no later one with the same arguments."""
+    def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
+        """Check that this is the last wait still, and no later one with the same arguments.
+
+        A later one shows in how often the thread has gone to sleep since; a stop counts as once.
+        """
         if arguments != self._last[0] or self._last[1].hold:
             return False
         if self._sleeps < 0:
             return call == RESTART
-        before, self._sleeps = self._sleeps, self._count_sleeps()
-        return call == RESTART or self._sleeps <= before + 1
+        before, self._sleeps = self._sleeps, int(field(status, _SLEEPS))
+        return call == RESTART or self._sleeps <= before + sleeps_max
 
     def rescale(self, factor: float) -> None:
         """Follow a change of its process's clocks, which stretches durations by ``factor``."""
@@ -135,6 +144,7 @@ class Thread:
     def stopped(self, number: int, *, is_delivery: bool) -> None:
         """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""
         is_expiring, self._is_expiring = self._is_expiring, False
+        sleeps_max = 2 if self._goes_on else 1 if self._line else -1
         self.wait, self._line = WORKING, b""
         self._was_paused |= number in _STOP_SIGNALS
         registers = ptrace.Registers(self.number)
@@ -146,9 +156,9 @@ class Thread:
         if is_expiring and arguments == self._last[0]:
             self._time_out(registers)
             return
-        wait = self._last[1]
-        if not self._is_last(call, arguments):
-            self._begin(call, arguments)
+        wait, status = self._last[1], self._status()
+        if not self._is_last(call, arguments, status, sleeps_max):
+            self._begin(call, arguments, status)
         elif wait.left_at and wait.due_ns != NEVER and result != -errno.EINTR:
             left = packed(self.process.until(wait.due_ns), wait.unit_ns)
             self.process.clocks.write(wait.left_at, left)
@@ -157,12 +167,8 @@ class Thread:
             registers.words[ptrace.RAX] = _RESTART_UNLESS_HANDLED
             registers.store()
         is_over = result == -errno.EINTR and self._was_paused
-        is_over = is_over or (is_delivery and self._catches(number))
-        self._goes_on = self._last[1].result is not None and not is_over
-
-    def _catches(self, number: int) -> bool:
-        caught = int(field(read_file(f"{self._directory}/status"), b"SigCgt"), 16)
-        return bool(caught >> (number - 1) & 1)
+        is_handled = is_delivery and int(field(status, b"SigCgt"), 16) >> (number - 1) & 1
+        self._goes_on = self._last[1].result is not None and not (is_over or is_handled)
 
     def _time_out(self, registers: ptrace.Registers) -> None:
         wait, self._last, self._goes_on = self._last[1], ((), WORKING), False

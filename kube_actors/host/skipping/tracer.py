@@ -213,11 +213,10 @@ class Tracer:
     def _adjust(self, pid: int, offset_s: float, rate: float) -> None:
         process = self._tree.processes.get(pid)
         if process and process.is_shifted:
-            before = process.adjustment
-            process.clocks.adjust(before.changed(self._clock.skipped_ns, offset_s, rate))
-            self._tree.timers.rescale(process, before.rate / rate)
+            factor = process.adjust(offset_s, rate)
+            self._tree.timers.rescale(process, factor)
             for thread in self._tree.threads[pid].values():
-                thread.rescale(before.rate / rate)
+                thread.rescale(factor)
 
 
 def main(descriptor: int) -> None:

@@ -10,6 +10,8 @@ from kube_actors.host.skipping.processes import Process, SharedClock, field, rea
 from kube_actors.host.skipping.threads import Thread
 from kube_actors.host.skipping.timers import Timers
 
+_KCMP, _KCMP_VM = 312, 1
+
 
 class Tree:
     """Attaches to ``root``, which is never killed. Its descendants end when the tracer does.
@@ -121,7 +123,9 @@ class Tree:
         self._traced.add(pid)
         thread = self._add_thread(process, pid)
         process.shift_clocks()
-        if int(field(status, b"PPid")) == self.root.pid:
+        parent = int(field(status, b"PPid"))
+        process.shares_memory = ptrace.libc.syscall(_KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
+        if parent == self.root.pid:
             seccomp.install_filter(pid, process.clocks)
         return thread
 

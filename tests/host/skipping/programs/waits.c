@@ -1,0 +1,205 @@
+/* Each timed wait and timer of Linux. Prints its name, its outcome, and its length in units. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <mqueue.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/select.h>
+#include <sys/sem.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+static long unit; /* seconds */
+static char **arguments;
+static int pair[2], word;
+static double began;
+static volatile long caught;
+static sigset_t none, user;
+
+static double seconds(struct timespec t) { return t.tv_sec + t.tv_nsec / 1e9; }
+static struct timespec in(clockid_t clock, int units) {
+    struct timespec t;
+    clock_gettime(clock, &t);
+    t.tv_sec += units * unit;
+    return t;
+}
+static double now(void) { return seconds(in(CLOCK_MONOTONIC, 0)); }
+static void handler(int number, siginfo_t *info, void *context) {
+    caught = info->si_code == SI_TIMER ? info->si_value.sival_int : number;
+}
+static void catch(int number) {
+    sigaction(number, &(struct sigaction){.sa_sigaction = handler, .sa_flags = SA_SIGINFO}, NULL);
+}
+static long await(int number) {
+    sigset_t set;
+    sigemptyset(&set), sigaddset(&set, number), sigprocmask(SIG_BLOCK, &set, NULL);
+    catch(number), sigsuspend(&none);
+    return caught;
+}
+/* Sends a signal after `share` of a unit, and SIGCONT soon after a SIGSTOP. */
+static void send_after(double share, int number) {
+    pid_t parent = getpid();
+    if (fork()) return;
+    poll(NULL, 0, share * unit * 1000), kill(parent, number);
+    if (number == SIGSTOP) poll(NULL, 0, unit * 100), kill(parent, SIGCONT);
+    _exit(0);
+}
+static long adds_up(double left, double total) { return labs((long)((now() - began + left - total) * 2 / unit)) == 0; }
+static int epoll(void) { return epoll_create1(0); }
+static int timed(int socket, int option) {
+    setsockopt(socket, SOL_SOCKET, option, &(struct timeval){unit}, sizeof(struct timeval));
+    return socket;
+}
+static int listener(void) {
+    int made = socket(AF_UNIX, SOCK_STREAM, 0);
+    bind(made, &(struct sockaddr){AF_UNIX}, sizeof(sa_family_t)), listen(made, 0);
+    return made;
+}
+static int queue(void) {
+    char name[32];
+    sprintf(name, "/waits-%d", getpid());
+    int made = mq_open(name, O_CREAT | O_RDWR, 0600, &(struct mq_attr){.mq_maxmsg = 1, .mq_msgsize = 8});
+    return mq_unlink(name), made;
+}
+static int timerfd(clockid_t clock, int flags, struct itimerspec setting) {
+    int made = timerfd_create(clock, 0);
+    return timerfd_settime(made, flags, &setting, NULL), made;
+}
+static long ticks(int timer) {
+    uint64_t count;
+    return read(timer, &count, 8) == 8 && count > 0;
+}
+static timer_t posix_timer(clockid_t clock, int flags, struct timespec value, struct sigevent event) {
+    timer_t made;
+    timer_create(clock, &event, &made), timer_settime(made, flags, &(struct itimerspec){{0}, value}, NULL);
+    return made;
+}
+static void post(union sigval value) { sem_post(value.sival_ptr); }
+static void *lock(void *mutex) { return pthread_mutex_lock(mutex), (void *)(long)pause(); }
+static long status_of_child(void) {
+    int status;
+    return wait(&status), status;
+}
+
+#define SPAN (&(struct timespec){unit})
+#define AT(clock) (&(struct timespec[]){in(clock, 1)}[0])
+#define EVENT (&(struct epoll_event){0})
+#define SIGNAL_42 ((struct sigevent){.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGUSR1, .sigev_value = {42}})
+#define CASES \
+    CASE(nanosleep, return syscall(SYS_nanosleep, SPAN, NULL)) \
+    CASE(clock_nanosleep, return clock_nanosleep(CLOCK_BOOTTIME, 0, SPAN, NULL)) \
+    CASE(until_monotonic, return clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, AT(CLOCK_MONOTONIC), NULL)) \
+    CASE(until_realtime, return clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, AT(CLOCK_REALTIME), NULL)) \
+    CASE(poll, struct pollfd p = {pair[0], POLLIN, -1}; return poll(&p, 1, unit * 1000) + p.revents) \
+    CASE(ppoll, return ppoll(&(struct pollfd){pair[0], POLLIN}, 1, SPAN, &user)) \
+    CASE(select, fd_set s; struct timeval t = {unit}; FD_ZERO(&s); FD_SET(pair[0], &s); \
+         return syscall(SYS_select, pair[0] + 1, &s, NULL, NULL, &t) + FD_ISSET(pair[0], &s) + t.tv_sec) \
+    CASE(pselect, pselect(0, NULL, NULL, NULL, SPAN, &user); sigprocmask(0, NULL, &user); return sigismember(&user, SIGUSR1)) \
+    CASE(epoll_wait, return syscall(SYS_epoll_wait, epoll(), EVENT, 1, unit * 1000)) \
+    CASE(epoll_pwait, epoll_pwait(epoll(), EVENT, 1, unit * 1000, &user); sigprocmask(0, NULL, &user); return sigismember(&user, SIGUSR1)) \
+    CASE(epoll_pwait2, return syscall(441, epoll(), EVENT, 1, SPAN, NULL, 8)) \
+    CASE(futex, return syscall(SYS_futex, &word, 128, 0, SPAN)) \
+    CASE(futex_until, return syscall(SYS_futex, &word, 128 | 9, 0, AT(CLOCK_MONOTONIC), NULL, -1)) \
+    CASE(futex_waitv, return syscall(449, (uint64_t[]){0, (uint64_t)&word, 130}, 1, 0, AT(CLOCK_REALTIME), CLOCK_REALTIME)) \
+    CASE(sem_timedwait, sem_t s; sem_init(&s, 0, 0); return sem_timedwait(&s, AT(CLOCK_REALTIME))) \
+    CASE(priority_mutex, pthread_mutex_t m; pthread_mutexattr_t a; pthread_t t; pthread_mutexattr_init(&a); \
+         pthread_mutexattr_setprotocol(&a, PTHREAD_PRIO_INHERIT); pthread_mutex_init(&m, &a); pthread_create(&t, NULL, lock, &m); \
+         while (!pthread_mutex_trylock(&m)) pthread_mutex_unlock(&m), usleep(1000); \
+         return pthread_mutex_timedlock(&m, AT(CLOCK_REALTIME))) \
+    CASE(sigtimedwait, return sigtimedwait(&user, NULL, SPAN)) \
+    CASE(semtimedop, int s = semget(IPC_PRIVATE, 1, 0600); semtimedop(s, &(struct sembuf){0, -1}, 1, SPAN); \
+         long error = errno; return semctl(s, 0, IPC_RMID), error) \
+    CASE(mq_timedreceive, char text[8]; return mq_timedreceive(queue(), text, 8, NULL, AT(CLOCK_REALTIME))) \
+    CASE(mq_timedsend, int q = queue(); mq_send(q, "", 1, 0); return mq_timedsend(q, "", 1, 0, AT(CLOCK_REALTIME))) \
+    CASE(receive_timeout, return recv(timed(pair[0], SO_RCVTIMEO), &word, 1, 0)) \
+    CASE(read_timeout, return read(timed(pair[0], SO_RCVTIMEO), &word, 1)) \
+    CASE(accept_timeout, return accept(timed(listener(), SO_RCVTIMEO), NULL, NULL)) \
+    CASE(send_timeout, while (send(pair[0], &word, 4, MSG_DONTWAIT) > 0); return write(timed(pair[0], SO_SNDTIMEO), &word, 4)) \
+    CASE(partial_send, static char much[1 << 22]; long sent = write(timed(pair[0], SO_SNDTIMEO), much, sizeof much); \
+         return 0 < sent && sent < sizeof much) \
+    CASE(alarm, alarm(9 * unit); long left = syscall(SYS_alarm, unit); return await(SIGALRM) + (left > 7 * unit)) \
+    CASE(cancelled_alarm, alarm(unit); alarm(0); return sleep(unit)) \
+    CASE(alarm_survives_exec, if (!fork()) syscall(SYS_alarm, unit), execl(arguments[0], "waits", NULL); return status_of_child()) \
+    CASE(alarm_is_not_forked, alarm(9 * unit); if (!fork()) sleep(unit), _exit(alarm(0) > 0); return status_of_child()) \
+    CASE(interval_timer, struct timeval half = {unit / 2, unit % 2 * 500000}; struct itimerval t = {half, half}; \
+         setitimer(ITIMER_REAL, &t, NULL); await(SIGALRM); await(SIGALRM); getitimer(ITIMER_REAL, &t); \
+         return t.it_interval.tv_sec == half.tv_sec) \
+    CASE(cpu_timer_stands, setitimer(ITIMER_PROF, &(struct itimerval){{0}, {unit}}, NULL); return sleep(unit)) \
+    CASE(bad_timer, sleep(unit); return setitimer(ITIMER_REAL, &(struct itimerval){{0}, {0, 2000000}}, NULL)) \
+    CASE(posix_timer, posix_timer(CLOCK_MONOTONIC, 0, *SPAN, SIGNAL_42); return await(SIGUSR1)) \
+    CASE(posix_timer_until, posix_timer(CLOCK_REALTIME, TIMER_ABSTIME, *AT(CLOCK_REALTIME), SIGNAL_42); return await(SIGUSR1)) \
+    CASE(posix_timer_thread, sem_t s; sem_init(&s, 0, 0); posix_timer(CLOCK_MONOTONIC, 0, *SPAN, \
+         (struct sigevent){.sigev_notify = SIGEV_THREAD, .sigev_notify_function = post, .sigev_value.sival_ptr = &s}); return sem_wait(&s)) \
+    CASE(posix_timer_left, struct itimerspec t; timer_t made = posix_timer(CLOCK_MONOTONIC, 0, (struct timespec){99 * unit}, SIGNAL_42); \
+         began = now(); sleep(unit); timer_gettime(made, &t); return adds_up(seconds(t.it_value), 99 * unit)) \
+    CASE(posix_timer_deleted, timer_delete(posix_timer(CLOCK_MONOTONIC, 0, *SPAN, SIGNAL_42)); return sleep(unit)) \
+    CASE(timerfd, return ticks(timerfd(CLOCK_MONOTONIC, 0, (struct itimerspec){{0}, *SPAN}))) \
+    CASE(timerfd_until, return poll(&(struct pollfd){timerfd(CLOCK_REALTIME, TFD_TIMER_ABSTIME, \
+         (struct itimerspec){{0}, *AT(CLOCK_REALTIME)}), POLLIN}, 1, -1)) \
+    CASE(timerfd_counts, struct timespec tenth = {unit / 10, unit % 10 * 100000000}; uint64_t count; \
+         int t = timerfd(CLOCK_MONOTONIC, 0, (struct itimerspec){tenth, tenth}); sleep(unit); return read(t, &count, 8), count >= 9) \
+    CASE(timerfd_left, struct itimerspec t; int made = timerfd(CLOCK_MONOTONIC, 0, (struct itimerspec){{0}, {99 * unit}}); \
+         began = now(); sleep(unit); timerfd_gettime(made, &t); return adds_up(seconds(t.it_value), 99 * unit) + t.it_interval.tv_nsec) \
+    CASE(timerfd_moved, int t = timerfd(CLOCK_MONOTONIC, 0, (struct itimerspec){{0}, *SPAN}), copy = dup(t); return close(t), ticks(copy)) \
+    CASE(signalfd, struct signalfd_siginfo info; sigprocmask(SIG_BLOCK, &user, NULL); send_after(1, SIGUSR1); \
+         return read(signalfd(-1, &user, 0), &info, sizeof info), info.ssi_signo) \
+    CASE(nanosleep_left, struct timespec t = {99 * unit}; catch(SIGUSR1); send_after(1, SIGUSR1); \
+         double before = began; began = now(); nanosleep(&t, &t); long is_right = adds_up(seconds(t), 99 * unit); return began = before, is_right) \
+    CASE(select_left, struct timeval t = {99 * unit}; catch(SIGUSR1); send_after(1, SIGUSR1); double before = began; began = now(); \
+         select(0, NULL, NULL, NULL, &t); long is_right = adds_up(t.tv_sec + t.tv_usec / 1e6, 99 * unit); return began = before, is_right) \
+    CASE(handled_in_epoll, catch(SIGUSR1); send_after(1, SIGUSR1); return epoll_wait(epoll(), EVENT, 1, unit * 99000)) \
+    CASE(ignored_in_epoll, send_after(0.5, SIGWINCH); return epoll_wait(epoll(), EVENT, 1, unit * 1000)) \
+    CASE(ignored_in_poll, send_after(0.5, SIGWINCH); return poll(NULL, 0, unit * 1000)) \
+    CASE(ignored_in_select, send_after(0.5, SIGWINCH); return select(0, NULL, NULL, NULL, &(struct timeval){unit})) \
+    CASE(ignored_in_futex, send_after(0.5, SIGWINCH); return syscall(SYS_futex, &word, 128, 0, SPAN)) \
+    CASE(ignored_in_receive, send_after(0.5, SIGWINCH); return recv(timed(pair[0], SO_RCVTIMEO), &word, 1, 0)) \
+    CASE(stopped_in_sleep, send_after(0.5, SIGSTOP); return nanosleep(SPAN, NULL)) \
+    CASE(stopped_in_epoll, send_after(0.9, SIGSTOP); return epoll_wait(epoll(), EVENT, 1, unit * 99000)) \
+    CASE(vfork, if (!vfork()) execlp("sleep", "sleep", arguments[1], NULL); return status_of_child()) \
+    CASE(file_lock, int f = fileno(tmpfile()); lockf(f, F_LOCK, 0); if (!fork()) _exit(lockf(f, F_LOCK, 0)); \
+         sleep(unit); close(f); return status_of_child()) \
+    CASE(raw_clocks, struct timespec t; struct timeval v; sleep(unit); long before = time(NULL); syscall(SYS_clock_gettime, CLOCK_REALTIME, &t); \
+         syscall(SYS_gettimeofday, &v, NULL); return (t.tv_sec >= before) + (v.tv_sec >= before) + (syscall(SYS_time, NULL) >= before - 1)) \
+    CASE(touch, struct stat s; int f = fileno(tmpfile()); sleep(unit); long before = time(NULL); futimens(f, NULL); \
+         return fstat(f, &s), s.st_mtime >= before - 1)
+
+#define CASE(name, ...) static long case_##name(void) { __VA_ARGS__; }
+CASES
+#undef CASE
+
+static void run(const char *name, long (*body)(void)) {
+    if (!fork()) {
+        socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+        began = now();
+        long result = body();
+        dprintf(1, "%s %ld %f\n", name, result == -1 ? -errno : result, (now() - began) / unit);
+        _exit(0);
+    }
+    if (unit > 1) wait(NULL); /* In real time they run at once. */
+}
+
+int main(int count, char **words) {
+    if (count < 2) pause();
+    arguments = words, unit = atol(words[1]);
+    sigaddset(&user, SIGUSR1);
+#define CASE(name, ...) run(#name, case_##name);
+    CASES
+    while (wait(NULL) > 0);
+    return 0;
+}
