@@ -74,8 +74,6 @@ class Thread:
             return WORKING
         if line == self._line and runs == self._runs and not self._last[1].hold:
             return self._last[1]
-        if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
-            return WORKING
         if not self.process.is_shifted:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
         words = line.split()
@@ -85,6 +83,8 @@ class Thread:
             status = self._status()
             if field(status, b"State") == b"t":  # It awaits the tracer, and may then go on.
                 return WORKING
+        if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
+            return WORKING
         if not (self._goes_on and self._is_last(call, arguments, status, 1)):
             self._begin(call, arguments, status)
         self._line, self._runs = line, runs
