@@ -81,7 +81,9 @@ async def _outcome(client: httpx.AsyncClient, valid: Object, name: str, way: Ask
         await client.post(collection, json=valid | {"metadata": metadata})
         if way.state == "going":
             await client.delete(f"{path}?gracePeriodSeconds=0")
-        stored = (await client.get(path)).raise_for_status().json()
+        found = await client.get(path)
+        assert found.is_success, found.text
+        stored = found.json()
         before = stored["metadata"]
         whole = way.method == "PUT" and way.below in ("", "/status") and isinstance(body, dict)
         if whole and "spec" in stored:

@@ -17,6 +17,7 @@ import pytest
 from kube_actors.apiserver import StaticToken, create_app
 from tests.apiserver.custom.kinds import site
 from tests.apiserver.recorded.asking import HEADERS, OUTCOMES, furnish, outcomes, subjects
+from tests.apiserver.recorded.direct_client import DirectClient
 from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes, histories
 from tests.apiserver.recorded.questions import FOLDER, answers, objects, recorded, spelled
 from tests.apiserver.world import world
@@ -52,10 +53,8 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
 async def asker(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
     """Give an administrator's client at the HTTP door of a server that can serve custom kinds."""
     async with site(static_tokens={"t": StaticToken("admin", ("system:masters",))}, **options) as w:
-        app, headers = httpx.ASGITransport(create_app(w.server)), {"authorization": "Bearer t"}
-        async with httpx.AsyncClient(
-            transport=app, base_url="https://x", headers=HEADERS | headers
-        ) as client:
+        headers = HEADERS | {"authorization": "Bearer t"}
+        async with DirectClient(create_app(w.server), headers) as client:
             yield client
 
 
