@@ -21,13 +21,15 @@ from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
 from kube_actors.invariants import Violations
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import INVARIANTS, ClusterSimulation
+from kube_actors.simulation.cluster import INVARIANTS, ClusterSimulation, Plan
 from kube_actors.simulation.cluster.clients import Acknowledged, register
+from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.workload import Workload
 from kube_actors.store import disks_from_snapshot
 
 OBJECTS = 1_000
+SMOKE_PLAN = Plan(shape=Shape(nodes=1, faults_s=1.0), users=0)
 
 
 ETCDS_TIMES = Timings(store_tick_s=0.1, store_heartbeat_ticks=1)
@@ -79,10 +81,10 @@ def lived(
     return took[0]
 
 
-def world() -> tuple[float, float, float]:
+def world(plan: Plan) -> tuple[float, float, float]:
     """Return simulated seconds per second of a world, and the times of half of it and its fork."""
     began_s = time.process_time()
-    origin = ClusterSimulation(4)
+    origin = ClusterSimulation(4, plan=plan)
     origin.run()
     took_s = time.process_time() - began_s
     half = origin.network.steps // 2
@@ -141,7 +143,7 @@ def main() -> None:
     parser.add_argument("--smoke", action="store_true", help="seconds for an hour, no meaning")
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
-    hour_s, busy_s, objects = (5.0, 5.0, 50) if options.smoke else (3600.0, 120.0, OBJECTS)
+    hour_s, busy_s, objects = (1.0, 1.0, 5) if options.smoke else (3600.0, 120.0, OBJECTS)
     rows = []
     for backend in determinism.BACKENDS:
         took_s = lived(backend, busy, busy_s)
@@ -151,7 +153,7 @@ def main() -> None:
         rows.append(Row(f"an idle hour, {backend}", took_s * 3600 / hour_s, "processor s"))
     took_s = lived("asyncio", idle, hour_s, timings=ETCDS_TIMES) * 3600 / hour_s
     rows.append(Row("an idle hour at etcd's times, asyncio", took_s, "processor s"))
-    rate, half_s, fork_s = world()
+    rate, half_s, fork_s = world(SMOKE_PLAN if options.smoke else Plan())
     rows += [
         Row("a world with faults and judges, quick times", rate, "simulated s/s"),
         Row("a fork at half of a world's steps, of the run so far", fork_s / half_s, "times"),

@@ -13,10 +13,10 @@ from collections import Counter
 import anyio
 
 from benchmarks.harness.report import Row, publish
-from benchmarks.simulation.cluster import cluster
+from benchmarks.simulation.cluster import SMOKE_PLAN, cluster
 from kube_actors.actor.messaging import Envelope, decode
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import ClusterSimulation
+from kube_actors.simulation.cluster import ClusterSimulation, Plan
 from kube_actors.simulation.harness import LoggedNetwork
 
 KINDS = 12
@@ -43,15 +43,15 @@ class Census:
         return found
 
 
-def world(seeds: range) -> list[Row]:
+def world(seeds: range, plan: Plan) -> list[Row]:
     took_s = simulated_s = 0.0
     for seed in seeds:
-        one = ClusterSimulation(seed)
+        one = ClusterSimulation(seed, plan=plan)
         began_s = time.process_time()
         one.run()
         took_s += time.process_time() - began_s
         simulated_s += one.simulated_s
-    counted = ClusterSimulation(seeds[0])
+    counted = ClusterSimulation(seeds[0], plan=plan)
     census = Census(counted.network)
     counted.run()
     cost = Row("a world: processor time", 1e3 * took_s / simulated_s, "ms per simulated s")
@@ -85,7 +85,8 @@ def main() -> None:
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
     seeds, idle_s = (range(1, 2), 2.0) if options.smoke else (range(1, 6), 300.0)
-    rows = [*world(seeds), *idle(idle_s)]
+    plan = SMOKE_PLAN if options.smoke else Plan()
+    rows = [*world(seeds, plan), *idle(idle_s)]
     publish("simulation_events", "3 masters, 5 nodes", rows, as_json=options.json)
 
 
