@@ -67,7 +67,10 @@ main()
         ),
     ],
 )
-def test_what_cannot_be_is_refused_in_one_line(arguments: tuple[str, ...], said: str) -> None:
+def test_what_cannot_be_is_refused_in_one_line(
+    arguments: tuple[str, ...], said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
     done = CliRunner().invoke(main, ["up", "--listen", "127.0.0.1:0", *arguments])
     assert done.exit_code == 2 or done.exit_code == 1
     assert said in done.output
