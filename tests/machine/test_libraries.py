@@ -97,8 +97,9 @@ async def isolate_the_leader(cluster, logs):
     cluster.faults.partition(f"pod/default/{leader}", for_s=25)
 
 
-def test_the_official_clients_leader_election_fails_over(replayed):
-    logs = replayed({"candidate": "python candidate.py"}, 2, isolate_the_leader, backend="trio")
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_the_official_clients_leader_election_fails_over(replayed, backend):
+    logs = replayed({"candidate": "python candidate.py"}, 2, isolate_the_leader, backend=backend)
     assert leaders(logs) == ["candidate-0", "candidate-1"]
 
 
