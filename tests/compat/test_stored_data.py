@@ -1,6 +1,7 @@
 """What a release stored opens whole, and its workloads keep their pods."""
 
 import json
+from functools import cache
 from pathlib import Path
 
 import anyio
@@ -142,11 +143,17 @@ def test_a_schedule_is_read_whole(read_only, scenario):
     assert faults
 
 
+@cache
+def run_of(scenario, schedule):
+    """Several releases stored the same faults."""
+    return find_scenario(scenario).run(3, schedule=schedule)
+
+
 @pytest.mark.system
 @pytest.mark.parametrize("scenario", ["raft-5", "cluster"])
 def test_a_schedule_runs(read_only, scenario):
     schedule = FaultSchedule.from_json_lines((read_only / f"{scenario}.schedule").read_text())
-    run = find_scenario(scenario).run(3, schedule=schedule)
+    run = run_of(scenario, schedule)
     assert (run.findings, run.schedule.faults) == ((), schedule.faults)
 
 

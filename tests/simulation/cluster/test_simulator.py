@@ -1,8 +1,7 @@
 """A simulated cluster satisfies its invariants, and its seed determines the run."""
 
-from collections import Counter
 from functools import cache
-from itertools import combinations
+from itertools import combinations, product
 
 import pytest
 from attrs import evolve
@@ -198,12 +197,13 @@ def test_invariants_hold_in_new_seeds(name: str, first_seed: int) -> None:
 
 @pytest.mark.system
 def test_seeds_reach_all_but_three_rare_coverage_points() -> None:
-    counts: Counter[str] = Counter()
-    for name in ("cluster", "cluster-crowded", "cluster-full"):
-        for seed in (10, 11, 12):
-            counts.update(dict(shared_run(name, seed).events))
-    never = {name for name in COVERAGE_POINTS if not counts[name]}
     # These need a precisely timed leader change or power cut, or a very slow watch. The store
     # simulation reaches them.
     rare = {"store: request repeated", "store: watch overtaken", "store: power cut in a write"}
-    assert never <= rare
+    never = set(COVERAGE_POINTS) - rare
+    # The first three suffice until a change moves the seeds.
+    first = [("cluster", 10), ("cluster-crowded", 10), ("cluster-full", 12)]
+    for name, seed in [*first, *product(dict(first), (10, 11, 12))]:
+        if never:
+            never -= {point for point, count in shared_run(name, seed).events if count}
+    assert never == set()
