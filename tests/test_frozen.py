@@ -191,6 +191,20 @@ def test_attrs_runs_only_for_methods_that_are_needed() -> None:
         assert spy.call_args.kwargs == {"repr": False}
 
 
+def test_a_frozen_class_with_plain_fields_gets_the_faster_init() -> None:
+    def make(decorate: Decorator) -> Any:
+        @decorate
+        class Sample:
+            a: int = attrs.field(eq=False)
+
+        return Sample
+
+    def origin(cls: Any) -> str:
+        return cls.__init__.__code__.co_filename
+
+    assert origin(make(frozen)) == origin(plain(frozen)) != origin(make(attrs.frozen))
+
+
 def test_a_patched_method_is_not_overwritten_and_is_restored() -> None:
     cls = plain(frozen)
     with patch.object(cls, "__repr__", lambda _: "patched"):

@@ -67,3 +67,26 @@ def test_sim_check_gives_the_expected_verdict_for_each_model(model, text, code, 
     path.write_text(edn(text))
     result = CliRunner().invoke(main, ["sim", "check", str(path), "--model", model])
     assert (result.exit_code, output in result.output) == (code, True), result.output
+
+
+OWN_WORKLOAD = """
+from kube_actors.lab import Request, Workload
+
+class Own(Workload):
+    def generate(self, random, id, client):
+        return Request(id, "txn")
+
+    def check(self, history):
+        return f"the checker saw {[call.function for call in history]}"
+"""
+
+
+def test_only_a_workload_of_ones_own_gets_a_short_transaction_as_it_is(tmp_path):
+    (workload := tmp_path / "own.py").write_text(OWN_WORKLOAD)
+    (path := tmp_path / "history.edn").write_text(edn("txn [[:w 1 5]]; txn [[:r 1 6]]"))
+
+    def check(model):
+        return CliRunner().invoke(main, ["sim", "check", str(path), "--model", model]).output
+
+    assert "the checker saw ['txn', 'txn']" in check(f"{workload}:Own")
+    assert "NOT linearizable" in check("register")

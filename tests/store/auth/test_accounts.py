@@ -14,6 +14,7 @@ from kube_actors.store.auth import (
     password_matches,
     without_token_key,
 )
+from kube_actors.store.auth.tokens import SWEEP_AT
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.messages import (
     ROOT,
@@ -185,6 +186,16 @@ def test_adjacent_permission_ranges_merge(
     permissions = [Permission(READ, *key_range) for key_range in reversed(granted)]
     assert PermittedRanges(permissions, READ).covers(*wanted) is is_covered
     assert not PermittedRanges(permissions, WRITE).covers(*wanted)
+
+
+def test_a_token_in_use_outlives_the_sweep_of_idle_ones() -> None:
+    accounts, tokens = AuthEnabledStore().state.accounts, Tokens()
+    since = accounts.user("ann").since
+    in_use = tokens.issue(accounts, "ann", since, 10_000)
+    tokens.verify(accounts, in_use, 10_200)
+    for issued_s in range(20_000, 20_000 + SWEEP_AT):
+        tokens.verify(accounts, tokens.issue(accounts, "ann", since, issued_s), 10_400)
+    assert tokens.verify(accounts, in_use, 10_450) == "ann"
 
 
 def test_token_expires_when_idle_and_is_invalidated_by_a_password_change() -> None:
