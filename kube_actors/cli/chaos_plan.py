@@ -1,6 +1,7 @@
 """The options of ``chaos run`` that describe the test, and the ``Plan`` that they make."""
 
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -10,7 +11,7 @@ from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share
 
 if TYPE_CHECKING:
-    from kube_actors.soak import Limits, Plan
+    from kube_actors.soak import Limits, Plan, Result
 
 _RATE_MAX = 1000
 _MANY: dict[str, Any] = {"multiple": True}
@@ -27,9 +28,14 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--masters": ("1, 3 or 5.", {"default": 3}),
     "--nodes": ("The number of nodes.", {"default": 3, "type": NODES}),
     "--real-time": ("Run real pods on the machine's clock.", {"is_flag": True}),
+    "--skip-idle/--no-skip-idle": (
+        "Run real pods, and jump over the time in which all wait [default: if --images needs it].",
+        {"default": None},
+    ),
     "--pod-network": (
-        "With --real-time, namespaces lets network faults reach the pods' traffic.",
-        {"type": click.Choice(["loopback", "namespaces"]), "default": "loopback"},
+        "For real pods, namespaces lets network faults reach their traffic [default: namespaces "
+        "on skipped time, else loopback].",
+        {"type": click.Choice(["loopback", "namespaces"])},
     ),
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
@@ -46,6 +52,10 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
 }
 
 
+class NeedsRealPods(Exception):
+    """A program did what virtual time cannot simulate. The message says what."""
+
+
 def plan_options(command: Callable[..., None]) -> Callable[..., None]:
     """Add the options that ``read_plan`` reads."""
     for flags, (text, settings) in reversed(_OPTIONS.items()):
@@ -60,22 +70,25 @@ def is_given(name: str) -> bool:
 
 def plan_words(options: dict[str, Any]) -> list[str]:
     """Return the arguments that give the same plan, but for its faults."""
-    words = []
+    chosen = options["chosen_flags"]
+    words = ["--no-skip-idle"] * (options["skip_idle"] is False)
     for flag in (flags.split()[-1] for flags in _OPTIONS):
         name = flag[2:].replace("-", "_")
-        if is_given(name) and name != "schedule":
+        if name != "schedule" and "/" not in flag and flag not in chosen and is_given(name):
             for value in options[name] if isinstance(options[name], tuple) else [options[name]]:
                 words += [flag] if value is True else [flag, str(value)]
-    return words
+    return [*words, *chosen]
 
 
 def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
-    """Read every file that the options name. Raises ValueError, OSError or StatusError."""
+    """Read every file that the options name, choose the kind of time, and say what will run.
+
+    Raises ValueError, OSError or StatusError.
+    """
     from kube_actors import operators, soak
+    from kube_actors.cli.image_catalogue import read_images
     from kube_actors.simulation.linearizability import MODELS
 
-    if options["pod_network"] != "loopback" and not options["real_time"]:
-        raise ValueError("--pod-network needs --real-time: simulated pods have their own network")
     if faults and options["schedule"]:
         raise ValueError("--fault selects generated faults and cannot be used with --schedule")
     if options["model"] not in (None, *MODELS):
@@ -89,7 +102,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         namespace=namespace,
         warn=lambda text: echo(f"warning: {text}", err=True),
     )
-    return soak.Plan(
+    plan = soak.Plan(
         _read_manifests(options),
         always=operators.read_checks(options["always"]),
         expect=operators.read_checks(options["expect"]),
@@ -100,15 +113,70 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         nodes=options["nodes"],
         duration_s=options["duration"],
         recover_s=options["recover"],
-        real_time=options["real_time"],
-        pod_network=options["pod_network"],
-        cluster=_read_cluster(options),
+        cluster={"images": read_images(options["images"])},
         namespace=namespace,
         limits=_read_limits(options),
         rate=options["rate"],
         requests=options["requests"] and soak.read_requests(options["requests"], namespace),
         model=options["model"] or "",
     )
+    return choose_pods(plan, options)
+
+
+def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan":
+    """Set the plan's kind of time, and print it and what runs for each image. Raises ValueError.
+
+    ``need`` is a reason against virtual time that only a run has shown. The options get the flags
+    that repeat the choice.
+    """
+    from attrs import evolve
+
+    from kube_actors.cli import pod_programs
+    from kube_actors.client import objects_of
+
+    in_file = _read_cluster_file(options["config"])
+    runtimes = {in_file.get("runtime"), *(g.runtime for g in in_file.get("node_groups", ()))} - {
+        None
+    }
+    images = in_file.get("images", {}) | plan.cluster["images"]
+    usages = pod_programs.survey(objects_of(plan.manifests), images)
+    real = sorted(runtimes - {"simulated"})
+    may_choose = options["images"] is not None and "simulated" not in runtimes
+    network = options["pod_network"] or in_file.get("pod_network")
+    if in_file.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
+        network = network or "loopback"
+    choice = pod_programs.choose_time(
+        usages,
+        pod_programs.THIS_MACHINE,
+        real_time=options["real_time"],
+        skip_idle=options["skip_idle"],
+        may_choose=may_choose,
+        pod_network=network,
+        need=need or (f"the cluster file has the runtime {real[0]}" if real else ""),
+    )
+    if choice.time == "virtual" and real:
+        path = options["config"]
+        raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
+    if choice.time == "virtual" and options["pod_network"] == "namespaces":
+        raise ValueError(
+            "--pod-network needs --real-time or --skip-idle: simulated pods have their own network"
+        )
+    options["chosen_flags"] = choice.flags
+    paths = {"manifests": options["filename"], "catalogue": options["images"]}
+    echo(*pod_programs.explain_choice(usages, choice, runtimes, **paths), err=True)
+    cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
+    plan = evolve(plan, cluster=cluster | {"images": images})
+    return pod_programs.apply_choice(plan, usages, choice, runtimes)
+
+
+def require_simulated(result: "Result", options: dict[str, Any]) -> None:
+    """Raise NeedsRealPods if virtual time was this command's choice, and the run shows it wrong."""
+    from kube_actors.cli import pod_programs
+
+    if "--no-skip-idle" in options["chosen_flags"]:
+        need = pod_programs.unsupported_program(result.pod_logs)
+        if need and not pod_programs.THIS_MACHINE.process_obstacle():
+            raise NeedsRealPods(need)
 
 
 def _read_manifests(options: dict[str, Any]) -> list[Any]:
@@ -123,30 +191,23 @@ def _read_manifests(options: dict[str, Any]) -> list[Any]:
     return render(paths, namespace=options["namespace"], values=values, settings=settings)
 
 
-def _read_cluster(options: dict[str, Any]) -> dict[str, Any]:
-    """Return the cluster's arguments. A flag overrides the cluster file."""
-    from kube_actors.cli.image_catalogue import read_images
-    from kube_actors.cluster import cluster_arguments, read_cluster_file
+def _read_cluster_file(path: Path | None) -> dict[str, Any]:
+    from kube_actors.cluster import read_cluster_file
 
-    arguments: dict[str, Any] = {}
-    if path := options["config"]:
-        given = {
-            name: options[name] for name in filter(is_given, ("masters", "nodes", "pod_network"))
-        }
-        in_file = read_cluster_file(path)
-        for name in sorted(in_file.keys() & {"data_dir", "listen", "seed"}):
-            field = name.replace("_d", "D")
-            raise ValueError(f"{path}: remove {field}, because each run has a cluster of its own")
-        if not options["real_time"]:
-            runtimes = {
-                in_file.get("runtime"),
-                *(g.runtime for g in in_file.get("node_groups", ())),
-            }
-            for runtime in sorted(runtimes - {None, "simulated"}, key=str):
-                raise ValueError(f"{path}: the runtime {runtime} needs --real-time")
-            given |= {"runtime": "simulated", "pod_network": "loopback"}
-        arguments = cluster_arguments(path, given)
-    return arguments | {"images": arguments.get("images", {}) | read_images(options["images"])}
+    in_file = read_cluster_file(path) if path else {}
+    for name in sorted(in_file.keys() & {"data_dir", "listen", "seed"}):
+        field = name.replace("_d", "D")
+        raise ValueError(f"{path}: remove {field}, because each run has a cluster of its own")
+    return in_file
+
+
+def _read_cluster(options: dict[str, Any], pod_network: str, *, is_virtual: bool) -> dict[str, Any]:
+    """Return the arguments of the cluster file, if there is one. A flag overrides it."""
+    from kube_actors.cluster import cluster_arguments
+
+    given = {name: options[name] for name in filter(is_given, ("masters", "nodes"))}
+    given |= {"pod_network": pod_network} | ({"runtime": "simulated"} if is_virtual else {})
+    return cluster_arguments(options["config"], given) if options["config"] else {}
 
 
 def _read_limits(options: dict[str, Any]) -> "Limits":

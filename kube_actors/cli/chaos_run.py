@@ -12,7 +12,15 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
-from kube_actors.cli.chaos_plan import is_given, plan_options, plan_words, read_plan
+from kube_actors.cli.chaos_plan import (
+    NeedsRealPods,
+    choose_pods,
+    is_given,
+    plan_options,
+    plan_words,
+    read_plan,
+    require_simulated,
+)
 from kube_actors.cli.output import echo, echo_report, is_terminal
 from kube_actors.cli.progress import ProgressBar
 
@@ -81,6 +89,14 @@ class _Test:
         self.rows: list[Row] | None = None
 
     def run(self, plan: "Plan") -> None:
+        try:
+            self._run(plan)
+        except NeedsRealPods as need:
+            echo("starting again with real pods", err=True)
+            self.results, self.replays = [], {}
+            self._run(choose_pods(plan, self._options, str(need)))
+
+    def _run(self, plan: "Plan") -> None:
         from kube_actors import soak
 
         campaign, jobs = self._campaign, self._campaign.jobs or 1
@@ -132,6 +148,7 @@ class _Test:
         with closing(runs), ProgressBar(total, "seeds") as bar:
             for done, result in enumerate(runs, 1):
                 bar.clear()
+                require_simulated(result, self._options)
                 self.results.append(result)
                 self._print(result)
                 if self._campaign.expired() and result.injected:

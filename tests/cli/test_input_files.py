@@ -94,6 +94,7 @@ def test_the_documented_catalogue_gives_what_a_cluster_takes(tmp_path: Path) -> 
             user="1000:100",
         ),
         "ghcr.io/dask/*": Image(),
+        "site": Image(directories={"/usr/share/nginx/html": public}, base="nginx:1.27"),
     }
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.node.images.catalogue import (
     BUILTIN_IMAGES,
+    SCRIPTED_IMAGE,
     Catalogue,
     Image,
     resolve_user,
@@ -45,6 +46,7 @@ __all__ = [
     "ImageStore",
     "PYTHON",
     "PythonImage",
+    "SCRIPTED_IMAGE",
     "StoredImage",
     "load",
     "logins_for",

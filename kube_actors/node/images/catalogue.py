@@ -39,7 +39,8 @@ class Image:
     A container's ``command`` overrides ``entrypoint``, and its ``args`` override ``arguments``.
     ``directories`` maps container paths to host directories, which are mounted read-only.
     Without an ``entrypoint``, the arguments are the command. ``user`` is a UID, ``"UID:GID"`` or
-    the name of one of the machine's users; ``runAsUser`` overrides it.
+    the name of one of the machine's users; ``runAsUser`` overrides it. ``base`` names a stock
+    server, such as "postgres:16", on which the image builds as with a Dockerfile's ``FROM``.
     """
 
     entrypoint: tuple[str, ...] = ()
@@ -49,6 +50,15 @@ class Image:
     directories: Mapping[str, str | Path] = field(factory=dict)
     stop_signal: int = signal.SIGTERM
     user: int | str | None = None
+    base: str = field(default="", kw_only=True)
+
+    def base_server(self) -> "Server | None":
+        """Return the stock server that ``base`` names, or None without one. Raises ValueError."""
+        server = Catalogue().stock_server(self.base) if self.base else None
+        if self.base and server is None:
+            names = ", ".join(sorted(set(_STOCK_SERVERS.values())))
+            raise ValueError(f"expected one of {names}, with any tag, got {self.base!r}")
+        return server
 
 
 def resolve_user(user: int | str) -> tuple[int, int | None]:
@@ -70,6 +80,8 @@ BUILTIN_IMAGES: Mapping[str, Image] = {
     "registry.k8s.io/pause": Image(("/bin/sh", "-c", _PAUSE)),
     "kube-actors/web": Image((PYTHON, "-I", "-S", WEB_PROGRAM)),
 }
+SCRIPTED_IMAGE: Final = Image((PYTHON, "-I", "-S", str(Path(WEB_PROGRAM).with_stem("scripted"))))
+"""Listens on the ports in its arguments, in place of an image that cannot run."""
 _BASH: Final = 'case "$1" in -*) exec bash "$@";; esac; exec "$@"'
 STOCK_IMAGES: Mapping[str, Image] = {
     "alpine": Image(arguments=("/bin/sh",)),

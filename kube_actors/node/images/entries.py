@@ -22,6 +22,7 @@ class _Entry:
     directories: Mapping[str, str] = field(factory=dict)
     stop_signal: int | str = "SIGTERM"
     user: int | str | None = None
+    base: str = ""
     python: str | None = None
     interpreter: str | None = None
 
@@ -47,8 +48,8 @@ def parse_images(value: Any, base: Path) -> dict[str, Image]:
 
 
 def _python_image(name: str, entry: _Entry, base: Path, stop_signal: int) -> PythonImage:
-    if entry.directories or entry.user is not None:
-        other = "directories" if entry.directories else "user"
+    if entry.directories or entry.base or entry.user is not None:
+        other = "directories" if entry.directories else "base" if entry.base else "user"
         raise Malformed(f"{name}.{other}", "cannot be combined with `python`")
     interpreter = entry.interpreter and os.path.expanduser(entry.interpreter)
     if interpreter and ("/" in interpreter or os.path.exists(base / interpreter)):
@@ -80,8 +81,13 @@ def _image(name: str, entry: _Entry, base: Path) -> Image:
     for inside, ours in directories.items():
         if not os.path.exists(ours):
             raise Malformed(f"{name}.directories.{inside}", f"{ours} does not exist")
-    if entry.user is not None:
+    try:
+        server = Image(base=entry.base).base_server()
+    except ValueError as error:
+        raise Malformed(f"{name}.base", str(error)) from None
+    if entry.user not in (None, server and server.user):
         try:
+            assert entry.user is not None
             resolve_user(entry.user)
         except ValueError as error:
             raise Malformed(f"{name}.user", str(error)) from None
@@ -93,4 +99,5 @@ def _image(name: str, entry: _Entry, base: Path) -> Image:
         directories,
         signals[entry.stop_signal],
         entry.user,
+        base=entry.base,
     )

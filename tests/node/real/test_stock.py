@@ -5,13 +5,23 @@ from collections.abc import Iterator
 
 import pytest
 
-from kube_actors import Timings
+from kube_actors import Image, Timings
+from kube_actors.node.images import SCRIPTED_IMAGE
 from kube_actors.testing import BlockingCluster
 from tests.node.real.site import Site, parsed
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.programs import SEARCH_PATH
 
 pytestmark = pytest.mark.system("redis-server", "valkey-server", "memcached", "nginx", "curl")
+IMAGES = {
+    "own-redis": Image(
+        arguments=("sh", "-c", "exec redis-server --port $PORT"),
+        env={"PORT": "7000"},
+        user="redis",
+        base="redis:7",
+    ),
+    "scripted": SCRIPTED_IMAGE,
+}
 BOTH_NETWORKS = pytest.mark.parametrize("mode", ["loopback", "namespaces"], scope="module")
 
 
@@ -27,7 +37,7 @@ def real_cluster(mode: str) -> Iterator[BlockingCluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", os.pathsep.join(SEARCH_PATH))
         timings = Timings(restart_backoff_s=0.2, node_grace_s=600)
-        with BlockingCluster(1, 1, pod_network=mode, timings=timings) as cluster:
+        with BlockingCluster(1, 1, pod_network=mode, timings=timings, images=IMAGES) as cluster:
             yield cluster
 
 
@@ -137,3 +147,10 @@ def test_a_missing_program_names_its_package_and_spares_other_commands(
     waiting = "{.status.containerStatuses[0].state.waiting.reason}"
     pod = site.wait("pod/db", f"jsonpath={waiting}=CreateContainerError")
     assert "install the package postgresql" in str(pod["status"]["containerStatuses"])
+
+
+def test_an_entry_builds_on_a_stock_server_and_reaches_a_scripted_pod(site: Site) -> None:
+    ip = start(site, "own", "image: own-redis", "tcpSocket: {port: 7000}")
+    other = start(site, "other", "image: scripted, args: ['81', '82']", "httpGet: {port: 81}")
+    assert run(site, "own", f"id -un; pwd; redis-cli -h {ip} -p 7000 ping") == "redis /data PONG"
+    assert run(site, "own", f"curl -sw '%{{http_code}}' {other}:82/any") == "200"

@@ -107,8 +107,8 @@ class ProcessPod:
             stored.id if stored else f"process://{config.image}", now, origin=config.origin,
         )  # fmt: skip
         try:
-            if server := not self.oci and catalogue.stock_server(config.image):
-                image, config = self._stock(server, config)
+            if server := not stored and _server(image, catalogue, config.image, self.oci):
+                image, config = self._stock(server, image, config)
             config = evolve(config, security=_security(config.security, image, stored))
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
@@ -178,7 +178,9 @@ class ProcessPod:
         reports = self.node_dir / "reports" / name
         return prepare(image, config, own, reports, has_namespaces=self.namespaces is not None)
 
-    def _stock(self, server: "Server", config: ContainerConfig) -> tuple[Image, ContainerConfig]:
+    def _stock(
+        self, server: "Server", entry: Image, config: ContainerConfig
+    ) -> tuple[Image, ContainerConfig]:
         from kube_actors.node.runtimes.process.stock_images import Surroundings, prepare
 
         assert self.config.directory is not None
@@ -190,7 +192,8 @@ class ProcessPod:
             has_users=namespaces is not None and "users" in namespaces.launcher.can,
             has_own_ports=namespaces is not None and bool(namespaces.network),
         )
-        return prepare(server, config, self.config.directory / "images" / config.name, surroundings)
+        own = self.config.directory / "images" / config.name
+        return prepare(server, entry, config, own, surroundings)
 
     def _place(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None
@@ -238,6 +241,14 @@ class ProcessPod:
             "POD_NAMESPACE": self.config.namespace,
             "NODE_NAME": self.config.node_name,
         }
+
+
+def _server(entry: Image, catalogue: Catalogue, name: str, oci: str | None) -> "Server | None":
+    """Return the stock server that a container runs or builds on. Raises RuntimeRefused."""
+    try:
+        return entry.base_server() or (None if oci else catalogue.stock_server(name))
+    except ValueError as error:
+        raise RuntimeRefused("CreateContainerError", f"the image's base: {error}") from None
 
 
 def _security(asked: Security, image: Image, stored: StoredImage | None) -> Security:

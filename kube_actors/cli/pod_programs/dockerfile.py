@@ -1,0 +1,158 @@
+"""Reads what a Dockerfile says about running its image. Pure.
+
+Only the last stage counts, with the stages that it is built on. Nothing is rejected: a line that
+cannot be understood is skipped, because the result is only a suggestion.
+"""
+
+import json
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from copy import deepcopy
+from typing import Final
+
+from attrs import Factory, define
+
+_VARIABLE: Final = re.compile(r"(?<!\\)\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
+_HERE_DOCUMENT: Final = re.compile(r"""(?<!<)<<-?["']?([A-Za-z_]\w*)""")
+_ESCAPE: Final = re.compile(r"(?:#\s*\w+\s*=.*\n)*?#\s*escape\s*=\s*([`\\])", re.IGNORECASE)
+
+
+@define
+class Stage:
+    """A stage of a build.
+
+    Attributes:
+        base: The image that it starts from.
+        copies: The source in the build context and the absolute target of each copied path. A
+            target that ends with a slash is a directory.
+        built: The absolute targets of what is copied from other stages.
+        has_steps: Whether it has RUN instructions.
+    """
+
+    base: str = ""
+    entrypoint: list[str] = Factory(list)
+    command: list[str] = Factory(list)
+    env: dict[str, str] = Factory(dict)
+    working_dir: str = ""
+    user: str = ""
+    stop_signal: str = ""
+    ports: set[int] = Factory(set)
+    copies: list[tuple[str, str]] = Factory(list)
+    built: list[str] = Factory(list)
+    has_steps: bool = False
+
+
+def read_dockerfile(text: str) -> Stage | None:
+    """Return the last stage, or None if there is no FROM."""
+    stages: dict[str, Stage] = {}
+    outer: dict[str, str] = {}
+    stage, arguments, has_own_command = None, outer, False
+    for name, rest in _instructions(text):
+        variables = arguments | (stage.env if stage else {})
+        if name == "ARG":
+            for key, has_value, value in (w.partition("=") for w in _words(rest, variables)):
+                arguments[key] = value if has_value else outer.get(key, "")
+        elif name == "FROM" and (words := _without_flags(_words(rest, outer))):
+            stage = deepcopy(stages.get(words[0].lower())) or Stage(words[0])
+            stages[words[-1].lower() if len(words) > 1 else ""] = stage
+            arguments, has_own_command = {}, False
+        elif stage is not None and name == "CMD":
+            stage.command, has_own_command = _command(rest), True
+        elif stage is not None and name == "ENTRYPOINT":
+            stage.entrypoint = _command(rest)
+            stage.command = stage.command if has_own_command else []
+        elif stage is not None:
+            _apply(stage, name, rest, variables)
+    return stage
+
+
+def _apply(stage: Stage, name: str, rest: str, variables: Mapping[str, str]) -> None:
+    stage.has_steps |= name == "RUN"
+    if name == "RUN" or not (words := _words(rest, variables)):
+        return
+    match name:
+        case "ENV" if "=" in words[0]:
+            stage.env |= {key: value for key, _, value in (w.partition("=") for w in words)}
+        case "ENV":
+            stage.env[words[0]] = " ".join(words[1:])
+        case "WORKDIR":
+            stage.working_dir = _absolute(stage, " ".join(words))
+        case "USER":
+            stage.user = words[0]
+        case "STOPSIGNAL":
+            stage.stop_signal = words[0]
+        case "EXPOSE":
+            stage.ports |= {int(found[0]) for w in words if (found := re.match(r"[0-9]{1,5}", w))}
+        case "COPY" | "ADD":
+            listed = _json_list(re.sub(r"^(--\S+\s+)*", "", rest))
+            paths = [_expand(each, variables) for each in listed or ()] or _without_flags(words)
+            _copy(stage, paths, is_built=any(word.startswith("--from=") for word in words))
+
+
+def _copy(stage: Stage, paths: list[str], *, is_built: bool) -> None:
+    if len(paths) < 2:
+        return
+    *sources, target = paths
+    is_directory = posixpath.basename(target) in ("", ".") or len(sources) > 1
+    target = _absolute(stage, target).rstrip("/") + "/" * is_directory
+    if is_built:
+        stage.built.append(target)
+    else:
+        local = (each for each in sources if "://" not in each and not each.startswith("<<"))
+        stage.copies += [(posixpath.normpath(f"./{each}"), target) for each in local]
+
+
+def _instructions(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each instruction's name and the rest, without comments and here-documents."""
+    escape = found[1] if (found := _ESCAPE.match(text)) else "\\"
+    lines, whole = iter(text.rstrip(f"{escape} \t\n").split("\n")), ""
+    for line in lines:
+        if not line.strip() or line.lstrip().startswith("#"):
+            continue
+        if line.rstrip().endswith(escape):
+            whole += line.rstrip()[:-1]
+            continue
+        (name, *rest), whole = (whole + line).split(None, 1), ""
+        yield name.upper(), "".join(rest).strip()
+        if name.upper() in ("RUN", "COPY", "ADD"):
+            for end in _HERE_DOCUMENT.findall("".join(rest)):
+                next((each for each in lines if each.strip() == end), None)
+
+
+def _command(text: str) -> list[str]:
+    listed = _json_list(text)
+    return ["/bin/sh", "-c", text] if listed is None else listed
+
+
+def _json_list(text: str) -> list[str] | None:
+    with suppress(ValueError, RecursionError):
+        if isinstance(value := json.loads(text), list) and all(isinstance(w, str) for w in value):
+            return value
+    return None
+
+
+def _words(text: str, variables: Mapping[str, str]) -> list[str]:
+    try:
+        words = shlex.split(text)
+    except ValueError:
+        words = text.split()
+    return [_expand(word, variables) for word in words]
+
+
+def _without_flags(words: list[str]) -> list[str]:
+    return [word for word in words if not word.startswith("--")]
+
+
+def _expand(word: str, variables: Mapping[str, str]) -> str:
+    def value(found: re.Match[str]) -> str:
+        known = variables.get(found[1] or found[2], "")
+        return (known and found[4]) if found[3] == "+" else known or found[4] or ""
+
+    return _VARIABLE.sub(value, word)
+
+
+def _absolute(stage: Stage, path: str) -> str:
+    return posixpath.normpath(posixpath.join(stage.working_dir or "/", path))

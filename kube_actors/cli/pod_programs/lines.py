@@ -1,0 +1,28 @@
+"""Says what runs for each image. Pure."""
+
+from collections.abc import Callable, Iterator, Sequence
+
+from kube_actors.cli.pod_programs.choice import Choice
+from kube_actors.cli.pod_programs.usage import Usage
+
+
+def image_lines(
+    usages: Sequence[Usage], choice: Choice, suggest: Callable[[Usage], str]
+) -> Iterator[str]:
+    """Yield one line for each image. ``suggest`` returns a catalogue entry, as one line of YAML."""
+    for usage in usages:
+        yield f"image {usage.image}: {_fate(usage, choice, suggest)}"
+
+
+def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
+    if usage.kind != "unknown":
+        if choice.time != "virtual" or usage.kind == "python":
+            return f"runs {usage.runs}"
+        return f"scripted; --skip-idle runs {usage.runs}"
+    if choice.scripts_unknown:
+        fate = "scripted"
+    elif usage.has_commands:
+        return "runs its containers' commands with this machine's programs"
+    else:
+        fate = "cannot start"
+    return f"{fate}; {usage.runs or f'to run it, add to --images: {suggest(usage)}'}"

@@ -1,0 +1,58 @@
+"""Sets a plan to a choice of time, and says what that means for each image."""
+
+from collections.abc import Collection, Sequence
+from copy import copy
+from pathlib import Path
+
+from attrs import evolve
+
+from kube_actors.cli.pod_programs.choice import Choice
+from kube_actors.cli.pod_programs.lines import image_lines
+from kube_actors.cli.pod_programs.scripting import script_unknown
+from kube_actors.cli.pod_programs.suggestions import Suggester
+from kube_actors.cli.pod_programs.usage import Usage
+from kube_actors.client import objects_of, read_manifest
+from kube_actors.node.images import SCRIPTED_IMAGE
+from kube_actors.soak import Plan
+
+
+def apply_choice(
+    plan: Plan, usages: Sequence[Usage], choice: Choice, runtimes: Collection[str]
+) -> Plan:
+    """Return the plan on the chosen time. ``runtimes`` are those that a cluster file names."""
+    plan = evolve(
+        plan,
+        real_time=choice.time != "virtual",
+        skip_idle=choice.time == "skipped",
+        pod_network=choice.pod_network,
+    )
+    unknown = [each.image for each in usages if each.kind == "unknown"]
+    if not (plan.real_time and choice.scripts_unknown and unknown) or _others(runtimes):
+        return plan
+    # Copies, so that an error still names an object's file and line.
+    manifests = [copy(each) for each in read_manifest(plan.manifests)]
+    for each, value in zip(
+        manifests, script_unknown(objects_of(plan.manifests), unknown), strict=True
+    ):
+        each.value = value
+    images = plan.cluster["images"] | dict.fromkeys(unknown, SCRIPTED_IMAGE)
+    return evolve(plan, manifests=manifests, cluster={**plan.cluster, "images": images})
+
+
+def explain_choice(
+    usages: Sequence[Usage],
+    choice: Choice,
+    runtimes: Collection[str],
+    *,
+    manifests: Sequence[Path],
+    catalogue: Path | None,
+) -> list[str]:
+    """Return the lines that say which time was chosen, and what runs for each image."""
+    if choice.time != "virtual" and (others := _others(runtimes)):
+        return [*choice.notes, *(f"image {u.image}: left to the runtime {others}" for u in usages)]
+    suggest = Suggester(manifests, catalogue.parent if catalogue else Path(), usages)
+    return [*choice.notes, *image_lines(usages, choice, suggest)]
+
+
+def _others(runtimes: Collection[str]) -> str:
+    return " or ".join(sorted({*runtimes} - {"process"}))

@@ -1,0 +1,132 @@
+"""Which kind of time ``chaos run`` takes, and what it says and repeats of that."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from kube_actors import soak
+from kube_actors.cli import main, pod_programs
+from kube_actors.cli.pod_programs.choice import Machine
+from kube_actors.cli.pod_programs.scripting import script_unknown
+from kube_actors.invariants import Violation
+from kube_actors.node.images import SCRIPTED_IMAGE
+
+IMAGES = "py: {python: src}\ngo: [sleep, '9']"
+
+
+def pod(image: str, **container: object) -> dict:
+    spec = {"containers": [{"name": "c", "image": image, **container}]}
+    metadata = {"name": image, "labels": {"app": image}}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+
+
+def machine(lacks: str) -> Machine:
+    return Machine(
+        *(lambda what=what: f"no {what}" * (what == lacks) for what in ("linux", "ptrace", "nft"))
+    )
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("src").mkdir()
+    Path("images.yaml").write_text(IMAGES)
+    monkeypatch.setattr(pod_programs, "THIS_MACHINE", machine(""))
+
+
+@pytest.fixture
+def plans(monkeypatch) -> list[soak.Plan]:
+    """The plans that reach the runner. Each run with real pods fails at once."""
+    seen, real_run = [], soak.run_seeds
+
+    def run(plan, seeds, **options):
+        seen.append(plan)
+        if not plan.real_time and plan.recover_s < 600:
+            yield from real_run(plan, seeds, **options)
+        else:
+            yield soak.Result(0, violation=Violation("start", "it failed"))
+
+    monkeypatch.setattr(soak, "run_seeds", run)
+    return seen
+
+
+def chaos_run(flags: str, *objects: dict) -> str:
+    if objects:
+        Path("app.json").write_text("\n".join(map(json.dumps, objects)))
+        flags = f"-f app.json {flags}"
+    return CliRunner().invoke(main, ["chaos", "run", "--no-sweep", *shlex.split(flags)]).output
+
+
+def time_of(plan: soak.Plan) -> str:
+    time = "skipped" if plan.skip_idle else "real" if plan.real_time else "virtual"
+    return f"{time} {plan.pod_network}"
+
+
+@pytest.mark.parametrize(
+    ("images", "flags", "lacks", "expected", "said"),
+    [
+        ("nginx", "", "", "virtual loopback", "nginx: scripted; --skip-idle runs the stock entry"),
+        ("py busybox other", "--images images.yaml", "", "virtual loopback", "time: virtual, be"),
+        ("py nginx", "--images images.yaml", "", "skipped namespaces", "because nginx cannot run"),
+        ("go", "--images images.yaml", "", "skipped namespaces", 'go: runs the entry "go", sleep'),
+        ("go", "--images images.yaml --no-skip-idle", "", "virtual loopback", "go: scripted"),
+        ("go", "--images images.yaml --real-time", "", "real loopback", "go: runs"),
+        ("go", "--images images.yaml --pod-network loopback", "", "skipped loopback", "loopback"),
+        ("go", "--images images.yaml", "linux", "virtual loopback", "virtual time: no linux"),
+        ("go", "--images images.yaml", "nft", "skipped loopback", "pods' traffic: no nft"),
+        ("go", "--skip-idle", "ptrace", "real namespaces", "cannot be skipped: no ptrace"),
+        ("other", "--skip-idle", "", "skipped namespaces", "other: [PROGRAM, ARGUMENT]"),
+        ("other", "--real-time", "", "real loopback", "other: cannot start"),
+    ],
+)
+def test_the_time_is_chosen_explained_and_replayed(
+    images, flags, lacks, expected, said, plans, monkeypatch
+):
+    monkeypatch.setattr(pod_programs, "THIS_MACHINE", machine(lacks))
+    output = chaos_run(flags, *map(pod, images.split()))
+    assert (time_of(plans[0]), said in output) == (expected, True), output
+    assert output.count("\nimage ") + output.startswith("image ") == len(images.split())
+    replay = output.partition("| kube-actors chaos run ")[2].partition(" --schedule")[0]
+    assert ("skip-idle" in replay) == (flags != "" and "--real-time" not in flags)
+    chaos_run(replay)
+    assert time_of(plans[1]) == expected
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("flag", ["", "--no-skip-idle"])
+def test_a_python_image_that_forks_moves_the_run_to_skipped_time(flag, plans):
+    forking = pod("py", command=["python", "-c", "import os; os.fork()"])
+    output = chaos_run(f"--images images.yaml --masters 1 --recover 15 --no-shrink {flag}", forking)
+    assert list(map(time_of, plans)) == ["virtual loopback", "skipped namespaces"][: 2 - bool(flag)]
+    assert ("py/c cannot run on virtual time: it forks a process" in output) != bool(flag)
+    assert output.count("FAILED") == 1
+
+
+def test_an_unknown_image_is_scripted_beside_real_pods(plans):
+    probe = {"grpc": {"port": 1}, "initialDelaySeconds": 20}
+    hooks = {"preStop": {"exec": {"command": ["sh", "-c", "sleep 5; /stop"]}}, "postStart": {}}
+    other = pod("other", command=["/app"], readinessProbe=probe, lifecycle=hooks)
+    other["spec"]["initContainers"] = [{"name": "i", "image": "other"}]
+    ports = [{"port": 80, "targetPort": 8080}]
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s"}}
+    service["spec"] = {"selector": {"app": "other"}, "ports": ports}
+    chaos_run("--images images.yaml", other, service, real := pod("go", command=["sleep", "1"]))
+    scripted, _, kept = (each.value for each in plans[0].manifests)
+    assert (kept, plans[0].cluster["images"]["other"]) == (real, SCRIPTED_IMAGE)
+    assert scripted["spec"]["initContainers"][0]["args"] == ["exit"]
+    assert scripted["spec"]["containers"][0] == {
+        "name": "c",
+        "image": "other",
+        "args": ["8080"],
+        "readinessProbe": {"tcpSocket": {"port": 8080}, "initialDelaySeconds": 20},
+        "lifecycle": {"preStop": {"exec": {"command": ["sleep", "5"]}}},
+    }
+
+
+@pytest.mark.parametrize("spec", [None, [], {"containers": 1}, {"containers": [1, {"image": []}]}])
+def test_a_malformed_pod_is_left_for_the_api_to_reject(spec):
+    objects = [{"kind": "Pod", "spec": spec}]
+    assert (pod_programs.survey(objects, {}), script_unknown(objects, ["a"])) == ([], objects)
