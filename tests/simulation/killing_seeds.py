@@ -124,6 +124,7 @@ RAFT_BUILT_IN = {
     "believes an old write": ("raft-stories", 15, "applied at home"),
     "obeys whoever told it to campaign": ("raft-stories", 6, "force is asked for"),
     "promises nothing after a restart": ("raft-reads", 25, "linearizable read"),
+    "trusts its lease again": ("raft-reads", 798, "linearizable read"),
 }
 """Mutants with a small scenario of their own, and a seed of a built-in one that also kills them.
 

@@ -18,9 +18,7 @@ KILLS = RAFT | STORE | CLUSTER
 HARMLESS = [name for name, mutant in MUTANTS.items() if mutant.harmless]
 HARMLESS_SCENARIOS = ("raft-elections", "raft-storage")
 OWN_SCENARIOS = {mutant.scenario.name: mutant.scenario for mutant in MUTANTS.values()}
-BUILT_IN_SEARCHES = {name: scenario for name, (scenario, _, _) in RAFT_BUILT_IN.items()} | {
-    "trusts its lease again": "raft-reads"  # No killing seed is known in this scenario.
-}
+BUILT_IN_SEARCHES = {name: scenario for name, (scenario, _, _) in RAFT_BUILT_IN.items()}
 QUICK = {
     *RAFT,
     "an empty disk founds after a while",
