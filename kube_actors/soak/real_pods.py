@@ -4,13 +4,19 @@ import platform
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+import anyio
+from anyio.abc import TaskStatus
+
 from kube_actors.api import Object
 from kube_actors.api.storage import DISK_PROVISIONER
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.node.runtimes import ProvidesDisks
 from kube_actors.soak.application import Application, Objects, name_of
 
 _CLASS: Final = "standard"
+_WRITE_BACK_S: Final = 30.0
+"""The default of Linux's ``vm.dirty_expire_centisecs``."""
 
 
 def real_nodes(cluster: Cluster) -> list[NodeSpec]:
@@ -44,6 +50,26 @@ async def use_disks(client: Client, nodes: Sequence[NodeSpec], manifests: Sequen
     await client.delete("storageclasses", _CLASS)  # Its provisioner is immutable.
     await client.create({**found, "metadata": metadata, "provisioner": DISK_PROVISIONER})
     return ""
+
+
+async def write_back(cluster: Cluster, task_status: TaskStatus[None]) -> None:
+    """Flush the disk volumes now, and then as often as Linux would. Runs until cancelled.
+
+    The kernel's own writeback is on the machine's clock. On skipped time, a power cut would
+    otherwise lose data that is minutes old, such as a database's first configuration.
+    """
+
+    async def flush() -> None:
+        runtimes: list[object] = [machine.runtime for machine in cluster.faults.machines.values()]
+        for runtime in runtimes:
+            if isinstance(runtime, ProvidesDisks):
+                await runtime.write_back_disks()
+
+    await flush()
+    task_status.started()
+    while True:
+        await anyio.sleep(_WRITE_BACK_S)
+        await flush()
 
 
 def spared_volumes(app: Application, objects: Objects, obstacle: str) -> list[str]:

@@ -141,7 +141,8 @@ class ChaosRun(ClusterRun[Result]):
         self._writer: Writer | None = None
         self._placement: Placement | None = None
         self._kill_warnings: list[str] = []
-        if plan.real_time:
+        # A rehearsal would override the choices of a scheduler that the user has configured.
+        if plan.real_time and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
             nodes = self.make_cluster().config.nodes
             self._placement = Placement(Rehearsal(seed, nodes, partial(_apply, plan)).execute())
 
@@ -194,6 +195,8 @@ class ChaosRun(ClusterRun[Result]):
             result.warnings += self._placement.finish(result.application)
         if nodes:
             self._kill_warnings = real_pods.spared_volumes(result.application, objects, no_disks)
+        if nodes and plan.skip_idle:
+            await self.tasks.start(real_pods.write_back, cluster)
         if plan.requests:
             await self._begin_writes(plan.requests)
             objects = self._mirror.objects()

@@ -69,6 +69,9 @@ class ProvidesDisks(Protocol):
     async def provide_disk(self, place: Path, size_bytes: int) -> None:
         """Show that file system to containers that mount ``place``. Raises OSError."""
 
+    async def write_back_disks(self) -> None:
+        """Make what has been written to those file systems durable."""
+
 
 @runtime_checkable
 class ImageLister(Protocol):

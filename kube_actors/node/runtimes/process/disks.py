@@ -5,6 +5,7 @@ its last user ends. So nothing stays on the host, even if this process is killed
 the file system down without flushing its journal, as the crash tests of xfstests do.
 """
 
+import ctypes
 import errno
 import fcntl
 import os
@@ -122,6 +123,17 @@ class DiskVolumes:
         # Other containers' namespaces have copies of the mount, which end with the mount point.
         remove_tree(place)
         make_private_directory(place)
+
+    async def write_back(self) -> None:
+        """Write the mounted volumes' data to their disks, as the kernel does from time to time."""
+        async with self._changing:
+            for place in list(self._attached):
+                await anyio.to_thread.run_sync(self._sync, place)
+
+    def _sync(self, place: Path) -> None:
+        # KeyError: the node has stopped meanwhile.
+        with suppress(OSError, KeyError), self._root_of(place) as root:
+            ctypes.CDLL(None).syncfs(root)
 
     def cut_power(self) -> None:
         """Discard what has not reached the disks; each further access fails."""

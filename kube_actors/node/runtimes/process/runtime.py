@@ -108,6 +108,7 @@ class ProcessRuntime:
         self._clocks = PodClocks(self._pods.values, self._is_paused)
         self._disks = DiskVolumes(self._isolation)
         self.provide_disk = self._disks.provide
+        self.write_back_disks = self._disks.write_back
         self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)
 

@@ -1,0 +1,58 @@
+"""Each bug of the example ``orders`` shows under its fault, and the fixed version has none."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.namespaces import offline
+
+pytestmark = [pytest.mark.system("redis-server"), pytest.mark.timeout(900)]
+
+FOLDER = Path(__file__).parents[2] / "examples" / "orders"
+FAULTS = {
+    "postgres": {"fault": "container-exit"},
+    "redis": {"fault": "pause", "for_s": 15},
+    "worker": {"fault": "container-exit"},
+}
+
+
+def chaos_run(images, names):
+    """Run the README's command with one fault for each named workload, 20 s apart."""
+    entries = [
+        {"at_s": 3 + 20 * index, "targets": [f"pod[app={name}]"], **FAULTS[name]}
+        for index, name in enumerate(names)
+    ]
+    command = f"chaos run -f deploy/ --images {images} --requests requests.yaml"
+    # At this rate the worker always has a task that a fault can interrupt.
+    command += " --rate 2 --masters 1 --nodes 1 --repeats 0 --schedule - --json"
+    done = subprocess.run(
+        [*offline(), sys.executable, "-m", "kube_actors", *command.split()],
+        input=json.dumps({"format": 1, "faults": entries}),
+        cwd=FOLDER,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode in (0, 1), done.stderr
+    return json.loads(done.stdout), done.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "invariant"),
+    [("postgres", "lost-writes"), ("redis", "duplicate-writes"), ("worker", "lost-writes")],
+)
+def test_a_fault_shows_its_bug(name, invariant):
+    result, output = chaos_run("images.yaml", [name])
+    assert [finding["property"] for finding in result["findings"]] == [invariant], output
+    if name == "redis":
+        assert "web:80/orders (writes) is down whenever redis is" in output
+
+
+def test_the_fixed_version_passes_under_all_three_faults():
+    result, output = chaos_run("images-fixed.yaml", FAULTS)
+    assert result["passed"], output
+    assert "acknowledged writes" in result["checked"]
+    assert result["injected"] == {"container-exit": 2, "pause": 1}
