@@ -17,6 +17,9 @@ from kube_actors.host.skipping.processes import NEVER, SECOND, Process, field, r
 KERNEL: Final = "a TCP connection waits for a timer of the kernel"
 _RING, _TIMERFD = "anon_inode:[io_uring]", "anon_inode:[timerfd]"
 _SO_PEERCRED, _SO_NETNS_COOKIE = 17, 71
+_SCAN_NS: Final = 2 * SECOND
+"""How long a connection can go unnoticed, if it replaced a file and no filter reported it. Linux
+before 6.2 does not count descriptors, so there all are read each time."""
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 
 
@@ -36,9 +39,19 @@ class _Socket:
         self.holders: set[int] = set()
         self.connection: tcp.Connection | None = None
         self.is_settled = False
-        self.port = 0
+        self.port, self.network = 0, b""
         self.peer: tuple[str, int] | None = None
         self.is_peer_local = False
+
+    @property
+    def awaits_kernel(self) -> bool:
+        """Whether one of its timers in the kernel has to be followed."""
+        timers = self.connection
+        return timers is not None and (timers.holds or timers.due_ns != NEVER)
+
+    def standing(self) -> tuple[object, ...]:
+        """Return all that decides whether it has to be watched."""
+        return self.port, self.peer, self.awaits_kernel
 
 
 class Descriptors:
@@ -58,7 +71,6 @@ class Descriptors:
         self._sockets: dict[str, _Socket] = {}
         self._held: dict[int, dict[str, int]] = {}
         self._rings: dict[int, list[int]] = {}
-        self._counters: dict[int, bytes] = {}
         self._scans: dict[int, tuple[int, int]] = {}
         self._processes: dict[int, Process] = {}
         self._notable: dict[str, _Socket] = {}
@@ -86,20 +98,13 @@ class Descriptors:
 
     def hold(self, processes: Iterable[Process], now_ns: int) -> str:
         """Return why the clock must not jump while all threads sleep, or "". Sets ``due_ns``."""
-        awake = [process for process in processes if process.has_run]
-        try:
-            has_traffic = self._has_traffic(awake)
-            for process in awake:
-                count, scanned_ns = self._scans.get(process.pid, (-1, 0))
-                is_same = os.stat(f"/proc/{process.pid}/fd").st_size == count
-                if has_traffic or not is_same or now_ns > scanned_ns + SECOND:
-                    self._scan(process, now_ns)
+        for process in processes:
+            if process.has_run:
+                try:
+                    self._refresh(process, now_ns)
+                except OSError:
+                    return f"the descriptors of {process.name} cannot be read"
                 process.has_run = False
-        except PermissionError:
-            return "a process does not let its descriptors be inspected"
-        except OSError:
-            self._counters.clear()
-            return "the descriptors of a process cannot be read"
         for name, known in self._notable.items():
             timers = known.connection
             if name in self._outside or (timers and (timers.holds or timers.due_ns <= now_ns)):
@@ -112,16 +117,16 @@ class Descriptors:
         self.due_ns = min([connection.due_ns for connection in connections], default=NEVER)
         return KERNEL if any(connection.holds for connection in connections) else self._busy_ring()
 
-    def _has_traffic(self, processes: Iterable[Process]) -> bool:
-        """Check whether a packet has passed in the network namespace of any of the processes."""
-        counters: dict[int, bytes] = {}
-        for process in processes:
-            network = os.stat(f"/proc/{process.pid}/ns/net").st_ino
-            if network not in counters:
-                counters[network] = read_file(f"/proc/{process.pid}/net/snmp")
-        is_same = counters.items() <= self._counters.items()
-        self._counters |= counters
-        return not is_same
+    def _refresh(self, process: Process, now_ns: int) -> None:
+        """Read the connections of a process that has run, and look for new ones if need be."""
+        count, scanned_ns = self._scans.get(process.pid, (0, 0))
+        is_recent = count and now_ns < scanned_ns + _SCAN_NS and not process.has_connected
+        if is_recent and os.stat(f"/proc/{process.pid}/fd").st_size == count:
+            sockets = ((name, self._sockets[name]) for name in self._held[process.pid])
+            if all(self._read(name, known, now_ns) for name, known in sockets if known.connection):
+                return
+        self._scan(process, now_ns)
+        process.has_connected = False
 
     def _scan(self, process: Process, now_ns: int) -> None:
         pid, targets = process.pid, process.descriptors()
@@ -161,11 +166,14 @@ class Descriptors:
             raise FileNotFoundError("the socket is closed")
         return socket.socket(fileno=borrowed)
 
-    def _read(self, name: str, known: _Socket, now_ns: int) -> None:
-        self._is_stale = True
+    def _read(self, name: str, known: _Socket, now_ns: int) -> bool:
+        """Return False if the socket has been closed."""
+        before = known.standing()
         try:
             with self._open(name, known) as opened:
-                if opened.family == socket.AF_UNIX:
+                if known.connection:
+                    self._read_internet(known, opened, now_ns)
+                elif opened.family == socket.AF_UNIX:
                     self._read_unix(name, known, opened)
                 elif opened.family in _INTERNET and opened.type != socket.SOCK_RAW:
                     self._read_internet(known, opened, now_ns)
@@ -173,6 +181,10 @@ class Descriptors:
                     known.is_settled = True
         except OSError:
             known.connection = known.peer = None
+            self._is_stale = True
+            return False
+        self._is_stale |= known.standing() != before
+        return True
 
     def _read_unix(self, name: str, known: _Socket, opened: socket.socket) -> None:
         pid = struct.unpack("<i8x", opened.getsockopt(socket.SOL_SOCKET, _SO_PEERCRED, 12))[0]
@@ -182,14 +194,15 @@ class Descriptors:
 
     def _read_internet(self, known: _Socket, opened: socket.socket, now_ns: int) -> None:
         state = tcp.ESTABLISHED
-        if opened.type == socket.SOCK_STREAM:
+        if known.connection or opened.type == socket.SOCK_STREAM:
             known.connection = known.connection or tcp.Connection(tcp.Info.of(opened), now_ns)
             known.connection.update(opened, now_ns, is_cut=self._is_cut)
             if (state := known.connection.info.state) == tcp.LISTENING:
                 known.connection, known.is_settled = None, True
         if state not in (tcp.ESTABLISHED, tcp.SYN_SENT):
             known.peer = None
-        if known.peer or _network_of(opened) != self._host_network:
+        known.network = known.network or _network_of(opened)
+        if known.peer or known.network != self._host_network:
             return
         address, known.port = opened.getsockname()[:2]
         if state == tcp.ESTABLISHED:
@@ -210,8 +223,7 @@ class Descriptors:
                 self._outside[name] = (
                     f"{known.process.name} is connected to {peer}, outside the cluster"
                 )
-            timers = known.connection
-            if name in self._outside or (timers and (timers.holds or timers.due_ns != NEVER)):
+            if name in self._outside or known.awaits_kernel:
                 self._notable[name] = known
 
     def _busy_ring(self) -> str:

@@ -59,6 +59,7 @@ class Process:
     Attributes:
         cpu_ns: Its CPU time when its threads were last read.
         has_run: Whether it has run since its descriptors were last read.
+        has_connected: Whether it has called ``connect`` since then.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
@@ -67,7 +68,7 @@ class Process:
     def __init__(self, pid: int, shared: SharedClock) -> None:
         self.pid, self.shared = pid, shared
         self.cpu_clock = ~pid << 3 | 2
-        self.cpu_ns, self.has_run = -1, True
+        self.cpu_ns, self.has_run, self.has_connected = -1, True, False
         self.is_shifted = self.shares_memory = False
         self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))

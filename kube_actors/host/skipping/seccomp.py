@@ -1,4 +1,4 @@
-"""The seccomp filter that stops a process at the few system calls that the tracer answers.
+"""The seccomp filter that stops a process at the few system calls that the tracer must see.
 
 All other calls run at full speed. A filter is inherited and cannot be removed, so only descendants
 get it, and never the process that asked for skipped time.
@@ -15,9 +15,9 @@ from kube_actors.host.skipping.vdso import ELAPSED_CLOCKS, STUB_MARK, ShiftedClo
 
 GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME = 36, 37, 38, 96, 201
 TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, CLOCK_GETTIME = 223, 224, 226, 228
-UTIMENSAT, TIMERFD_SETTIME, TIMERFD_GETTIME = 280, 286, 287
+CONNECT, UTIMENSAT, TIMERFD_SETTIME, TIMERFD_GETTIME = 42, 280, 286, 287
 _ALWAYS: Final = (
-    *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, UTIMENSAT),
+    *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, CONNECT, UTIMENSAT),
     *(TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, TIMERFD_SETTIME, TIMERFD_GETTIME),
 )
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06

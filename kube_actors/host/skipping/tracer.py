@@ -22,10 +22,10 @@ from kube_actors.host.skipping.tree import Tree
 from kube_actors.host.skipping.vdso import can_shift_now
 from kube_actors.host.skipping.waits import WORKS
 
-_PAUSE_MIN_NS, _PAUSE_MAX_NS = 60_000, 2_000_000
-_READ_ALL_NS: Final = 2_000_000
+_PAUSE_MIN_NS, _PAUSE_MAX_NS = 80_000, 2_000_000
+_READ_ALL_NS: Final = 4_000_000
 """While threads work, all are read this often. A wait may end that much later than it should."""
-_SLACK_SHARE, _SLACK_MAX_NS = 0.1, 20_000_000
+_SLACK_SHARE, _SLACK_MAX_NS = 0.2, 50_000_000
 """How much later a wait may end, so that one jump serves several."""
 _ORPHANS_NS: Final = 3 * SECOND
 """The time in which helpers may clean up after the root has been killed."""
@@ -53,13 +53,17 @@ class Tracer:
         self._tree.root.shift_clocks()
         self._channel.send(b'""')
         moved_ns = before_ns = time.monotonic_ns()
+        is_signalled = True
         while not self._is_over:
+            if is_signalled:
+                self._serve()
+                self._tree.handle_events()
             hold = self._round()
             now_ns = time.monotonic_ns()
             self._held_ns[hold] += now_ns - before_ns
             before_ns, moved_ns = now_ns, moved_ns if hold else now_ns
             pause_ns = min(max((now_ns - moved_ns) // 8, _PAUSE_MIN_NS), _PAUSE_MAX_NS)
-            signal.sigtimedwait(_WAKERS, pause_ns / SECOND)
+            is_signalled = signal.sigtimedwait(_WAKERS, pause_ns / SECOND) is not None
 
     def finish(self) -> None:
         """End the descendants, and give the root the machine's clock again."""
@@ -84,8 +88,6 @@ class Tracer:
 
     def _round(self) -> str:
         """Jump if all wait, and end the waits that are due. Return what held the clock, or ""."""
-        self._serve()
-        self._tree.handle_events()
         is_recent = time.monotonic_ns() < self._read_ns + _READ_ALL_NS
         if is_recent and any(thread.read().hold == WORKS for thread in self._working):
             return WORKS

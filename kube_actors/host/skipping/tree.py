@@ -104,6 +104,8 @@ class Tree:
         call = registers.words[ptrace.ORIG_RAX]
         if not process.is_shifted or registers.thread in self._repeating:
             self._repeating.discard(registers.thread)
+        elif call == seccomp.CONNECT:
+            process.has_connected = True
         elif call in readings.READS:
             readings.read_clock(process, registers)
         elif call != seccomp.UTIMENSAT:

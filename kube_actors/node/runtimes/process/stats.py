@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Mapping
-from pathlib import Path
 from typing import NamedTuple
 
 from kube_actors.node.runtimes.protocol import ContainerStats
@@ -46,12 +45,14 @@ def _processes() -> dict[int, _Process]:
     for entry in os.listdir("/proc"):
         if entry.isdigit():
             try:
-                text = Path(f"/proc/{entry}/stat").read_text()
+                with open(f"/proc/{entry}/stat", "rb", buffering=0) as file:
+                    text = file.read(4096)
             except OSError:
                 continue  # it has just ended
             # See proc(5): the name, in parentheses, may hold anything.
-            fields = text.rpartition(")")[2].split()
+            fields = text.rpartition(b")")[2].split(None, 22)
             ticks = sum(map(int, fields[11:15]))
-            parent, session, pages, threads = (int(fields[each]) for each in (1, 3, 21, 17))
-            found[int(entry)] = _Process(parent, session, ticks, pages, threads)
+            found[int(entry)] = _Process(
+                int(fields[1]), int(fields[3]), ticks, int(fields[21]), int(fields[17])
+            )
     return found

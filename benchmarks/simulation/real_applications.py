@@ -1,0 +1,165 @@
+"""Skipped time against real time, on gunicorn, Celery, Redis and PostgreSQL (examples/orders).
+
+    python -m benchmarks.simulation.real_applications [--runs N] [--hours H] [--no-real-time]
+
+The node of Redis is killed for seven minutes, under one write a second. That run is made once in
+real time, in a second process, and N times on skipped time. Speed is cluster seconds per real
+second, from the kill to the end of the run, and for the whole run with its start. Then the same
+load runs for H hours without a fault, an hour at a time, and each failed request or probe, restart
+and election is counted. It exits with 1 if there is one.
+"""
+
+import argparse
+import math
+import multiprocessing
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import anyio
+from attrs import evolve
+
+from benchmarks.harness.report import Row, median, publish
+from kube_actors import faults
+from kube_actors.cli.image_catalogue import read_images
+from kube_actors.client import read_manifest
+from kube_actors.host import skipping_obstacle, skipping_status
+from kube_actors.soak import Plan, Result, read_requests
+from kube_actors.soak.runner import ChaosRun
+
+EXAMPLE = Path(__file__).parents[2] / "examples" / "orders"
+KILL_S, HOUR_S, LOOK_S = 420.0, 3600.0, 600.0
+
+
+def make_plan(*, skip_idle: bool) -> Plan:
+    return Plan(
+        read_manifest([EXAMPLE / "deploy"]),
+        real_time=True,
+        skip_idle=skip_idle,
+        pod_network="namespaces",
+        cluster={"images": read_images(EXAMPLE / "images-fixed.yaml")},
+        requests=read_requests(EXAMPLE / "requests.yaml"),
+    )
+
+
+def machine_s() -> float:
+    return time.monotonic() - skipping_status().skipped_s
+
+
+class Measured(NamedTuple):
+    outage_s: float
+    speed: float
+    took_s: float
+
+
+class NodeKill(ChaosRun):
+    kill_s = KILL_S
+
+    async def disturb(self) -> None:
+        (pod,) = await self.cluster.client.items("pods", label_selector="app=redis")
+        fault = faults.Kill(f"node/{pod['spec']['nodeName']}")
+        schedule = faults.Schedule([faults.Entry(1.0, fault, self.kill_s)])
+        self._plan, self.began_s = evolve(self._plan, schedule=schedule), machine_s()
+        await super().disturb()
+
+    def outcome(self) -> Result:
+        self.speed = self.now_s / (machine_s() - self.began_s)
+        return super().outcome()
+
+
+def kill_node(skip_idle: bool, kill_s: float) -> Measured:
+    began_s, run = time.monotonic(), NodeKill(make_plan(skip_idle=skip_idle), 0)
+    run.kill_s = kill_s
+    result = run.execute()
+    if result.violation:
+        sys.exit(f"the fixed application failed: {result.violation}")
+    outage_s = max(traffic.outage_s for traffic in result.traffic.values())
+    measured = Measured(outage_s, run.speed, time.monotonic() - began_s)
+    print(f"skip_idle={skip_idle}", measured, *result.warnings, file=sys.stderr)
+    return measured
+
+
+class QuietHour(ChaosRun):
+    length_s = HOUR_S
+
+    async def play(self, schedule: faults.Schedule, end_s: float) -> None:
+        before = await self.count()
+        for _ in range(looks := math.ceil(self.length_s / LOOK_S)):
+            await anyio.sleep(self.length_s / looks)  # An Event is kept for an hour only.
+            now = await self.count()
+            self.trouble = getattr(self, "trouble", Counter()) | (now - before)
+
+    async def count(self) -> Counter[str]:
+        client, found = self.cluster.client, Counter[str]()
+        for event in await client.items("events"):
+            found["failed probes"] += event.get("count", 1) * (event["reason"] == "Unhealthy")
+        for pod in await client.items("pods"):
+            found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
+            log = await client.logs(pod["metadata"]["name"])
+            found["restarts"] += log.count("WORKER TIMEOUT")
+        for lease in await client.items("leases", namespace="kube-system"):
+            found["elections"] += lease["spec"].get("leaseTransitions", 0)
+        members: dict[str, Any] = (await self.cluster.status())["store"]["members"]
+        found["elections"] += max(member["term"] for member in members.values())
+        return found
+
+
+def run_quietly(seed: int, length_s: float) -> Counter[str]:
+    run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule()), seed)
+    run.length_s, began_s = length_s, time.monotonic()
+    result = run.execute()
+    if result.violation:
+        sys.exit(f"the fixed application failed: {result.violation}")
+    run.trouble["failed requests"] += sum(traffic.failed for traffic in result.traffic.values())
+    took_s = time.monotonic() - began_s
+    print(f"{length_s:g} s in {took_s:.0f} s", dict(run.trouble), *result.warnings, file=sys.stderr)
+    return run.trouble
+
+
+def compare(runs: int, kill_s: float, *, with_real_time: bool) -> list[Row]:
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        reference = pool.submit(kill_node, False, kill_s) if with_real_time else None
+        skipped = [kill_node(True, kill_s) for _ in range(runs)]
+    rows = [
+        Row("speed from the kill", median([run.speed for run in skipped]), "times real time"),
+        Row("outage on skipped time", median([run.outage_s for run in skipped]), "s"),
+    ]
+    if reference:
+        real = reference.result()
+        close = sum(abs(run.outage_s - real.outage_s) <= real.outage_s / 10 for run in skipped)
+        whole = real.took_s / median([run.took_s for run in skipped])
+        rows += [
+            Row("outage in real time", real.outage_s, "s"),
+            Row("runs within a tenth of that", close, f"of {runs}"),
+            Row("speed of the whole run", whole, "times real time"),
+        ]
+    return rows
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--runs", type=int, default=20)
+    parser.add_argument("--hours", type=int, default=20)
+    parser.add_argument("--no-real-time", action="store_true")
+    parser.add_argument("--smoke", action="store_true", help="seconds, and nothing in real time")
+    parser.add_argument("--json", action="store_true")
+    given = parser.parse_args()
+    if obstacle := skipping_obstacle():
+        sys.exit(f"idle time cannot be skipped: {obstacle}")
+    runs, hours, kill_s, hour_s = given.runs, given.hours, KILL_S, HOUR_S
+    if given.smoke:
+        runs, hours, kill_s, hour_s = 1, 1, 5.0, 5.0
+    with_real_time = not (given.smoke or given.no_real_time)
+    rows = compare(runs, kill_s, with_real_time=with_real_time) if runs else []
+    trouble = sum((run_quietly(seed, hour_s) for seed in range(hours)), Counter[str]())
+    for what in ("failed requests", "failed probes", "restarts", "elections") if hours else ():
+        rows.append(Row(what, trouble[what], f"in {hours * hour_s / HOUR_S:g} hours"))
+    publish("simulation_real_applications", f"median of {runs}", rows, as_json=given.json)
+    sys.exit(bool(trouble) and not given.smoke)
+
+
+if __name__ == "__main__":
+    main()
