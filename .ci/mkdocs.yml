@@ -14,7 +14,7 @@ nav:
   - How-to guides:
       - troubleshooting.md
       - Use a cluster: [embedding.md, pytest.md, recipes.md, connecting.md, exec.md]
-      - Inject faults: [faults.md, virtual-time.md, pod-faults.md, real-pod-faults.md, chaos-mesh.md]
+      - Inject faults: [faults.md, virtual-time.md, skipped-time.md, pod-faults.md, real-pod-faults.md, chaos-mesh.md]
       - Test operators: [operator-setup.md, operator-scenarios.md, operator-stand-ins.md]
       - Run pods: [runtimes.md, simulated-pods.md, python-pods.md, coroutine-pods.md, images.md, networking.md]
       - Extend the cluster: [actors.md, controllers.md, plugins.md, messages.md]

@@ -13,6 +13,7 @@ from typing import Final
 
 from kube_actors.host.skipping import tcp
 from kube_actors.host.skipping.processes import NEVER, SECOND, Process, field, read_file
+from kube_actors.host.skipping.waits import WORKS
 
 KERNEL: Final = "a TCP connection waits for a timer of the kernel"
 _RING, _TIMERFD = "anon_inode:[io_uring]", "anon_inode:[timerfd]"
@@ -20,6 +21,8 @@ _SO_PEERCRED, _SO_NETNS_COOKIE = 17, 71
 _SCAN_NS: Final = 2 * SECOND
 """How long a connection can go unnoticed, if it replaced a file and no filter reported it. Linux
 before 6.2 does not count descriptors, so there all are read each time."""
+_BACKLOG: Final = slice(11 * 9, 12 * 9 - 1)
+"""The twelfth column of /proc/net/softnet_stat."""
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 
 
@@ -65,7 +68,9 @@ class Descriptors:
 
     def __init__(self, root: int, foreign: Collection[str], traced: Collection[int]) -> None:
         self._root, self._foreign, self._traced = root, foreign, traced
-        self._is_cut = False
+        self._is_cut, self._softnet = False, -1
+        with suppress(OSError):
+            self._softnet = os.open("/proc/net/softnet_stat", os.O_RDONLY)
         with socket.socket(socket.AF_UNIX) as own:
             self._host_network = _network_of(own)
         self._sockets: dict[str, _Socket] = {}
@@ -115,18 +120,32 @@ class Descriptors:
             return next(iter(self._outside.values()))
         connections = [known.connection for known in self._notable.values() if known.connection]
         self.due_ns = min([connection.due_ns for connection in connections], default=NEVER)
-        return KERNEL if any(connection.holds for connection in connections) else self._busy_ring()
+        if any(connection.holds for connection in connections):
+            return KERNEL
+        return WORKS if self._has_backlog() else self._busy_ring()
+
+    def _has_backlog(self) -> bool:
+        """Check for packets that a busy kernel has left to a thread of its own to deliver."""
+        rows = os.pread(self._softnet, 1 << 16, 0).splitlines() if self._softnet >= 0 else []
+        return any(row[_BACKLOG].strip(b"0") for row in rows)
 
     def _refresh(self, process: Process, now_ns: int) -> None:
         """Read the connections of a process that has run, and look for new ones if need be."""
         count, scanned_ns = self._scans.get(process.pid, (0, 0))
         is_recent = count and now_ns < scanned_ns + _SCAN_NS and not process.has_connected
-        if is_recent and os.stat(f"/proc/{process.pid}/fd").st_size == count:
-            sockets = ((name, self._sockets[name]) for name in self._held[process.pid])
-            if all(self._read(name, known, now_ns) for name, known in sockets if known.connection):
-                return
-        self._scan(process, now_ns)
-        process.has_connected = False
+        is_same = is_recent and os.stat(f"/proc/{process.pid}/fd").st_size == count
+        if not (is_same and self._read_connections(process, now_ns)):
+            self._scan(process, now_ns)
+            process.has_connected = False
+
+    def _read_connections(self, process: Process, now_ns: int) -> bool:
+        """Return False if one of them is no longer where it was."""
+        for name, number in self._held[process.pid].items():
+            if (known := self._sockets[name]).connection:
+                known.process, known.descriptor = process, number
+                if not self._read(name, known, now_ns):
+                    return False
+        return True
 
     def _scan(self, process: Process, now_ns: int) -> None:
         pid, targets = process.pid, process.descriptors()
@@ -180,8 +199,7 @@ class Descriptors:
                 else:
                     known.is_settled = True
         except OSError:
-            known.connection = known.peer = None
-            self._is_stale = True
+            known.process.has_run = known.process.has_connected = True  # A scan will drop it.
             return False
         self._is_stale |= known.standing() != before
         return True

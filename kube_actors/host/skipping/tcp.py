@@ -16,6 +16,8 @@ _INFO: Final = struct.Struct("<BxBBB3xI12xI92xQ8xIII80xI")
 _TCP: Final = socket.IPPROTO_TCP
 _INFO_OPTION, _KEEPIDLE, _KEEPINTVL, _USER_TIMEOUT = 11, 4, 5, 18
 _RETRY_MAX_NS: Final = 120 * SECOND
+_FLIGHT_NS: Final = 10_000_000
+"""The time for a packet that a timer sent to arrive, during which no thread runs."""
 _CONNECT_NS, _TRANSMIT_NS = 127 * SECOND, 925 * SECOND
 """When Linux gives up by default, from ``tcp_syn_retries`` and ``tcp_retries2``."""
 
@@ -76,7 +78,7 @@ class Connection:
         self.info, self.holds, self.due_ns = info, False, NEVER
         self._heard_ns, self._stalled_ns, self._first_retry_ns = now_ns, NEVER, SECOND
         self._retry_ns = self._probe_ns = NEVER
-        self._sent_before = 0
+        self._sent_before = self._arrived_ns = 0
         self._replaced: dict[int, int] = {}
 
     def links_changed(self, connection: socket.socket, now_ns: int) -> None:
@@ -95,6 +97,8 @@ class Connection:
         """Read the socket. ``is_cut`` says that some link drops all its packets."""
         before, info = self.info, Info.of(connection)
         self.info = info
+        if self.holds and info.sent != before.sent:
+            self._arrived_ns = now_ns + _FLIGHT_NS
         if info.received != before.received or info.state not in (ESTABLISHED, before.state):
             self._heard_ns, self._probe_ns = now_ns, NEVER
             self._restore(connection, _KEEPIDLE, _USER_TIMEOUT)
@@ -104,6 +108,7 @@ class Connection:
             self._follow_retries(connection, now_ns, is_cut=is_cut)
         else:
             self._follow_probes(connection, now_ns)
+        self.holds |= now_ns < self._arrived_ns
 
     def _follow_retries(self, connection: socket.socket, now_ns: int, *, is_cut: bool) -> None:
         info = self.info
