@@ -6,7 +6,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_network
 from pathlib import Path
@@ -45,6 +45,8 @@ class ClusterNetwork:
         self.keeping_namespaces = anyio.Lock()
         """No pod's namespace is dropped while this is held."""
         self._homes: dict[int, str] = {}
+        self._services: tuple[str, Sequence[int]] = ("", ())
+        self._silent: set[int] = set()
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
         self._orders.settimeout(_ANSWER_S_MAX)
@@ -126,6 +128,20 @@ class ClusterNetwork:
         for each in stacked(cidr, self.dual_stack):
             self.routes[each] = number
             ROUTES[ip_network(each)] = partial(self.socket, number, family=socket_family(each))
+
+    def route_services(self, cidr: str, numbers: Sequence[int]) -> None:
+        """Make connections to ``cidr`` start in the first of these nodes that has power.
+
+        A dead node's rules do not follow the endpoints any more.
+        """
+        self._services = (cidr, numbers)
+        self.route(cidr, min(numbers, key=self._silent.__contains__))
+
+    def note_silence(self, number: int, is_silent: bool) -> None:
+        """Record whether the node with the network namespace ``number`` has lost its power."""
+        (self._silent.add if is_silent else self._silent.discard)(number)
+        if self._services[1] and self.routes:
+            self.route_services(*self._services)
 
     def house(self, address: str, number: int) -> None:
         """Record that the pod or node with this IP lives in the network namespace ``number``.

@@ -204,6 +204,7 @@ class NodeNetwork:
         }
         await self.nft(table("inet power", chains if is_silent else {}))
         self._is_silent = is_silent
+        self.fabric.note_silence(self.number, is_silent)
 
     def _both(self, address: str) -> tuple[str, ...]:
         return stacked(address, self.fabric.dual_stack)

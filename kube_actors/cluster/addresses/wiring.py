@@ -218,9 +218,9 @@ async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStac
         if spec.runtime != "simulated":
             node = NodeNetwork(fabric, plan.node_address(number), plan.pod_cidr(number), balancers)
             await wiring.nodes.setdefault(spec.name, node).open()
-    await try_nftables(first := next(iter(wiring.nodes.values())))
+    await try_nftables(next(iter(wiring.nodes.values())))
     fabric.route(plan.nodes, fabric.number)
-    fabric.route(plan.services, first.number)
+    fabric.route_services(plan.services, [node.number for node in wiring.nodes.values()])
     door = stack.enter_context(fabric.socket(fabric.number, socket.SOCK_STREAM))
     wiring.api = (fabric.address, _API_PORT)
     door.bind(wiring.api)

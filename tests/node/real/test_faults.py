@@ -2,14 +2,17 @@
 
 import re
 import time
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
+import anyio
 import pytest
 
 from kube_actors import Cluster, faults
 from kube_actors.host import skipping_obstacle
+from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.node.real.site import SERVE, Site
 
@@ -119,6 +122,21 @@ def test_killed_node_neither_closes_nor_refuses_connections(site: Site) -> None:
     assert site.exec("client", "cat /tmp/seen") == "open"
     site.cluster.chaos("heal")
     site.comes(partial(site.fetch, "client", site.serving("web-2", 3)), "web-2")
+
+
+def test_outside_client_finds_a_new_endpoint_while_the_first_node_is_dead(site: Site) -> None:
+    service = site.make("Service", "web", "spec: {selector: {app: web}, ports: [{port: 80}]}")
+    site.cluster.chaos("kill", "node/node-1")
+    site.serving("web", 2)
+
+    async def answer() -> bytes:
+        with anyio.move_on_after(1), suppress(OSError):
+            async with await connect_tcp(service["spec"]["clusterIP"], 80) as stream:
+                await stream.send(b"GET / HTTP/1.0\r\n\r\n")
+                return (await stream.receive())[9:12]
+        return b""
+
+    site.comes(partial(site.cluster.run, answer), b"200")
 
 
 def claim_disk(site: Site) -> None:
