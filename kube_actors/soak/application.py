@@ -66,7 +66,8 @@ class Application:
 
     Attributes:
         workloads: Those that have pods, by name.
-        services: The names of the workloads behind each Service that has a selector.
+        services: The names of the workloads behind each Service that has a selector, or pods as
+            its endpoints.
         zones: The zone of each node, or "", by ``node/NAME``.
         leaders: The pods that hold a Lease.
     """
@@ -92,6 +93,7 @@ class Application:
             for service in sorted(objects.get("services", ()), key=name_of)
             if service["spec"].get("selector")
         }
+        services = _without_selector(workloads, objects) | services
         zones = {name_of(node): _labels(node).get(ZONE, "") for node in objects.get("nodes", ())}
         leases = (lease.get("spec", {}) for lease in objects.get("leases", ()))
         holders = {(lease.get("holderIdentity") or "").partition("_")[0] for lease in leases}
@@ -128,6 +130,22 @@ def _selects(obj: Object, pods: Sequence[Object]) -> bool:
     return any(
         pod["metadata"]["namespace"] == namespace and selector.matches(_labels(pod)) for pod in pods
     )
+
+
+def _without_selector(
+    workloads: Mapping[str, Workload], objects: Objects
+) -> dict[str, tuple[str, ...]]:
+    """Return the workloads behind Services whose endpoints a program writes, as Patroni does."""
+    owners = {pod["metadata"]["uid"]: name for name, w in workloads.items() for pod in w.pods}
+    written = {name_of(s) for s in objects.get("services", ()) if not s["spec"].get("selector")}
+    found: dict[str, set[str]] = {}
+    for part in objects.get("endpointslices", ()):
+        service = _labels(part).get("kubernetes.io/service-name")
+        name = f"service/{part['metadata']['namespace']}/{service}"
+        for endpoint in (part.get("endpoints") or ()) if name in written else ():
+            if owner := owners.get(endpoint.get("targetRef", {}).get("uid")):
+                found.setdefault(name, set()).add(owner)
+    return {name: tuple(sorted(behind)) for name, behind in sorted(found.items())}
 
 
 def _describe(obj: Object, pods: Sequence[Object], objects: Objects) -> Workload:

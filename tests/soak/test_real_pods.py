@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import NodeSpec, faults, soak
-from kube_actors.soak.application import state_of
+from kube_actors.soak.application import Application, state_of
 from kube_actors.soak.dependencies import find_dependencies
 from kube_actors.soak.experiments import combination, sweep
 from kube_actors.soak.placement import Placement, Rehearsal
@@ -107,3 +107,20 @@ def outage(hit, down):
 )
 def test_a_dependency_needs_an_outage_that_nothing_else_explains(runs, lines):
     assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
+
+
+def test_a_service_whose_endpoints_a_program_writes_has_the_workloads_behind_them():
+    def obj(kind, name, **fields):
+        metadata = {"name": name, "namespace": "n", "uid": name, **fields.pop("metadata", {})}
+        return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": {}, **fields}
+
+    def endpoints(service, **endpoint):
+        labels = {"kubernetes.io/service-name": service}
+        return obj("EndpointSlice", service, metadata={"labels": labels}, endpoints=[endpoint])
+
+    objects = {
+        "pods": [obj("Pod", "db", status={"phase": "Running"})],
+        "services": [obj("Service", "leader"), obj("Service", "outside")],
+        "endpointslices": [endpoints("leader", targetRef={"uid": "db"}), endpoints("outside")],
+    }
+    assert Application.of(objects).services == {"service/n/leader": ("pod/n/db",)}
