@@ -11,7 +11,7 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
-from kube_actors.node.pods import PodCondition, PodFaults
+from kube_actors.node.pods import OWN_HOST_PATHS, PodCondition, PodFaults
 from kube_actors.node.registration import HEARTBEAT_SLOTS
 from kube_actors.node.runtimes import ContainerRuntime, Script, SimulatedRuntime, Stage
 from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_thresholds
@@ -30,6 +30,7 @@ __all__ = [
     "Image",
     "KUBELET_VERSION",
     "KubeletConfig",
+    "OWN_HOST_PATHS",
     "PodCondition",
     "PodFaults",
     "ProcessRuntime",

@@ -30,14 +30,14 @@ class Choice:
 
     Attributes:
         time: "real" is also the fallback of a machine that cannot skip time.
-        scripts_unknown: Whether an image that nothing stands for is scripted.
+        adapts_manifests: Whether unknown images are scripted, and host paths are the nodes' own.
         flags: The options that make this choice again.
         notes: The sentences that tell the user.
     """
 
     time: Literal["virtual", "skipped", "real"]
     pod_network: PodNetworkName = "loopback"
-    scripts_unknown: bool = True
+    adapts_manifests: bool = True
     flags: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
 
@@ -57,7 +57,7 @@ def choose_time(
     None stands for an option that is not given. ``need`` is a further reason against virtual time.
     """
     if real_time and not skip_idle:
-        return Choice("real", pod_network or "loopback", scripts_unknown=False)
+        return Choice("real", pod_network or "loopback", adapts_manifests=False)
     if skip_idle:
         return _skipping(machine, pod_network, "")
     if skip_idle is False or not may_choose:

@@ -19,7 +19,7 @@ def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
         if choice.time != "virtual" or usage.kind == "python":
             return f"runs {usage.runs}"
         return f"scripted; --skip-idle runs {usage.runs}"
-    if choice.scripts_unknown:
+    if choice.adapts_manifests:
         fate = "scripted"
     elif usage.has_commands:
         return "runs its containers' commands with this machine's programs"

@@ -7,6 +7,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.cli.pod_programs.choice import Choice
+from kube_actors.cli.pod_programs.host_paths import own_host_paths
 from kube_actors.cli.pod_programs.lines import image_lines
 from kube_actors.cli.pod_programs.scripting import script_unknown
 from kube_actors.cli.pod_programs.suggestions import Suggester
@@ -26,14 +27,13 @@ def apply_choice(
         skip_idle=choice.time == "skipped",
         pod_network=choice.pod_network,
     )
-    unknown = [each.image for each in usages if each.kind == "unknown"]
-    if not (plan.real_time and choice.scripts_unknown and unknown) or _others(runtimes):
+    if not (plan.real_time and choice.adapts_manifests):
         return plan
+    unknown = [] if _others(runtimes) else [u.image for u in usages if u.kind == "unknown"]
+    objects = own_host_paths(script_unknown(objects_of(plan.manifests), unknown))
     # Copies, so that an error still names an object's file and line.
     manifests = [copy(each) for each in read_manifest(plan.manifests)]
-    for each, value in zip(
-        manifests, script_unknown(objects_of(plan.manifests), unknown), strict=True
-    ):
+    for each, value in zip(manifests, objects, strict=True):
         each.value = value
     images = plan.cluster["images"] | dict.fromkeys(unknown, SCRIPTED_IMAGE)
     return evolve(plan, manifests=manifests, cluster={**plan.cluster, "images": images})

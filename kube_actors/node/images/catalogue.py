@@ -150,6 +150,11 @@ class Catalogue:
         keys += [key for key in short if stock and key in STOCK_IMAGES]
         return next(iter((*keys, *globs)), None)
 
+    def is_busybox(self, name: str) -> bool:
+        """Check whether a stock entry applies whose real image has busybox's applets."""
+        key = self.key_for(name)
+        return key in ("alpine", "busybox") and key not in self.images
+
     def stock_server(self, name: str) -> "Server | None":
         """Return the stock server for an image name, unless an entry applies, even a glob."""
         host, path = repository_of(name)

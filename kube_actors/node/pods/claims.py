@@ -12,6 +12,7 @@ from kube_actors.api.storage import DISK_PROVISIONER, LOCAL_PROVISIONER, PROVISI
 from kube_actors.node.confinement import segment
 from kube_actors.node.env import Reference
 from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.pods.host_paths import locate_host_path
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.runtimes import ProvidesDisks
 from kube_actors.node.volumes import make_volume
@@ -56,7 +57,7 @@ async def claim_directory(
     source = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
         raise Unclaimed(f'persistentvolume "{name}" is of a kind that this node cannot mount')
-    return Path(source["path"])
+    return locate_host_path(root, source["path"], source.get("type") or "")
 
 
 async def _provide_disk(runtime: object, place: Path, volume: Object) -> None:

@@ -18,6 +18,7 @@ from kube_actors.node.confinement import inside_of, parts_below, read_some, segm
 from kube_actors.node.env import MissingReference, Reference, Sources, expand, valid_utf8
 from kube_actors.node.pods.claims import Unclaimed, claim_directory, claim_of
 from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.pods.host_paths import locate_host_path
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.pods.tokens import TokenUnavailable
@@ -110,7 +111,7 @@ class VolumeMounter:
             if has_files(volume):
                 wanted[place] = await self._contents(entry, pod, volume)
             elif "hostPath" in volume:
-                await anyio.to_thread.run_sync(_check_host_path, volume)
+                await anyio.to_thread.run_sync(_check_host_path, volume, self._host_path(volume))
             elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
                 raise _not_set_up(volume["name"], f'unknown storage medium "{medium}"')
             else:
@@ -207,7 +208,7 @@ class VolumeMounter:
                 mounts.append(Mount(mount["mountPath"], Path(part), True, image=image))
                 continue
             if "hostPath" in volume:
-                place = Path(volume["hostPath"]["path"])
+                place = self._host_path(volume)
             elif volume["name"] in claimed:
                 place = claimed[volume["name"]]
             else:
@@ -220,6 +221,11 @@ class VolumeMounter:
             propagation = mount.get("mountPropagation", "None")
             mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, propagation))
         return tuple(mounts)
+
+    def _host_path(self, volume: dict[str, Any]) -> Path:
+        assert self._root is not None
+        source = volume["hostPath"]
+        return locate_host_path(self._root, source["path"], source.get("type") or "")
 
     def env_files(self, entry: PodEntry, container: dict[str, Any]) -> dict[tuple[str, str], bytes]:
         """Read the files that a container takes variables from, by volume and path."""
@@ -280,10 +286,8 @@ def _write(
         write_volume(place, readable)
 
 
-def _check_host_path(volume: dict[str, Any]) -> None:
-    source = volume["hostPath"]
-    path, kind = Path(source["path"]), source.get("type") or ""
-    name = volume["name"]
+def _check_host_path(volume: dict[str, Any], path: Path) -> None:
+    name, kind = volume["name"], volume["hostPath"].get("type") or ""
     # Without a type nothing is checked, and a container engine makes the directory that is missing.
     if kind in ("", "DirectoryOrCreate") and not path.exists():
         path.mkdir(0o755, parents=True)

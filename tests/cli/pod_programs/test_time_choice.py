@@ -126,6 +126,20 @@ def test_an_unknown_image_is_scripted_beside_real_pods(plans):
     }
 
 
+@pytest.mark.parametrize("flag", ["--skip-idle", "--real-time"])
+def test_on_skipped_time_pods_write_to_no_directory_of_the_machine(flag, plans, tmp_path):
+    paths = {"written": tmp_path, "read": tmp_path, "file": tmp_path / "images.yaml", "new": "/no"}
+    mounts = [{"name": name, "mountPath": f"/{name}", "readOnly": name == "read"} for name in paths]
+    user = pod("busybox", volumeMounts=mounts)
+    user["spec"]["volumes"] = [{"name": n, "hostPath": {"path": str(p)}} for n, p in paths.items()]
+    volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
+    chaos_run(flag, user, volume | {"spec": {"local": {"path": str(tmp_path)}}})
+    user, volume = (each.value["spec"] for each in plans[0].manifests)
+    sources = (*(each["hostPath"] for each in user["volumes"]), volume["local"])
+    moved = [each["path"].startswith("/.kube-actors/node/") for each in sources]
+    assert moved == ([True, False, False, True, True] if flag == "--skip-idle" else [False] * 5)
+
+
 @pytest.mark.parametrize("spec", [None, [], {"containers": 1}, {"containers": [1, {"image": []}]}])
 def test_a_malformed_pod_is_left_for_the_api_to_reject(spec):
     objects = [{"kind": "Pod", "spec": spec}]

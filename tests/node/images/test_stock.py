@@ -36,6 +36,14 @@ def test_the_tag_decides_the_user_and_the_data_path_of_postgres() -> None:
     assert (new.uid, new.env["PGDATA"]) == (70, "/var/lib/postgresql/18/docker")
 
 
+def test_only_postgres_images_from_before_2020_start_without_a_password() -> None:
+    tags = ("9.6.16", "9.6.17", "10.0-alpine", "10.17", "10", "12.1", "13.0")
+    trusting = [
+        tag for tag in tags if "KUBE_ACTORS_PASSWORD_OPTIONAL" in server_for("postgres", tag).env
+    ]
+    assert trusting == ["9.6.16", "10.0-alpine", "12.1"]
+
+
 @pytest.mark.parametrize(("tag", "expected"), [("9.6", "9.6"), ("13", "15"), ("latest", "15")])
 def test_postgres_is_the_tags_version_or_else_the_newest(
     tag: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -12,11 +12,14 @@ from tests.node.real.site import Site, parsed
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.programs import SEARCH_PATH
 
-pytestmark = pytest.mark.system("redis-server", "valkey-server", "memcached", "nginx", "curl")
+pytestmark = pytest.mark.system(
+    "redis-server", "valkey-server", "memcached", "nginx", "curl", "busybox"
+)
 IMAGES = {
     "own-redis": Image(
         arguments=("sh", "-c", "exec redis-server --port $PORT"),
         env={"PORT": "7000"},
+        working_dir="/home/own",
         user="redis",
         base="redis:7",
     ),
@@ -150,7 +153,18 @@ def test_a_missing_program_names_its_package_and_spares_other_commands(
 
 
 def test_an_entry_builds_on_a_stock_server_and_reaches_a_scripted_pod(site: Site) -> None:
-    ip = start(site, "own", "image: own-redis", "tcpSocket: {port: 7000}")
+    container = "image: own-redis, volumeMounts: [{name: v, mountPath: /home/own/v}]"
+    volumes = "volumes: [{name: v, hostPath: {path: /.kube-actors/node/v, type: Directory}}]"
+    ip = start(site, "own", container, "tcpSocket: {port: 7000}", volumes)
+    assert run(site, "own", "touch file; ls") == "file v"
+    assert (site.cluster.cluster._files / "nodes/node-1/host/v").is_dir()
     other = start(site, "other", "image: scripted, args: ['81', '82']", "httpGet: {port: 81}")
-    assert run(site, "own", f"id -un; pwd; redis-cli -h {ip} -p 7000 ping") == "redis /data PONG"
+    assert (
+        run(site, "own", f"id -un; pwd; redis-cli -h {ip} -p 7000 ping") == "redis /home/own PONG"
+    )
     assert run(site, "own", f"curl -sw '%{{http_code}}' {other}:82/any") == "200"
+
+
+def test_busybox_has_the_applets_that_the_machine_lacks(site: Site) -> None:
+    start(site, "box", "image: busybox, args: [sleep, '99']", "exec: {command: ['true']}")
+    assert run(site, "box", "usleep 1 && echo slept") == "slept"

@@ -11,6 +11,8 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 _SIGQUIT: Final = 3  # Windows has no such name.
+_PASSWORD_REQUIRED_SINCE: Final = {"9.4": 26, "9.5": 21, "9.6": 17, "10": 12, "11": 7, "12": 2}
+"""The minor release of each series of PostgreSQL that was current in February 2020."""
 _VERSIONED_DATA_SINCE: Final = 18
 
 
@@ -83,6 +85,8 @@ def server_for(name: str, tag: str) -> Server:
     server = evolve(SERVERS[name], version=found[0] if found else "")
     if name != "postgres":
         return server
+    if _trusts_by_default(tag):
+        server = evolve(server, env={**server.env, "KUBE_ACTORS_PASSWORD_OPTIONAL": "1"})
     if "alpine" in tag:
         server = evolve(server, uid=70)
     if int(server.version or 0) >= _VERSIONED_DATA_SINCE:
@@ -91,3 +95,9 @@ def server_for(name: str, tag: str) -> Server:
             server, env=env, volumes=("/var/lib/postgresql",), directories=("/run/postgresql",)
         )
     return server
+
+
+def _trusts_by_default(tag: str) -> bool:
+    """Check whether a postgres image is so old that it starts without a password."""
+    found = re.match(r"(9\.[0-9]|1[0-2])\.([0-9]{1,3})", tag)
+    return bool(found and int(found[2]) < _PASSWORD_REQUIRED_SINCE.get(found[1], 1000))

@@ -109,6 +109,8 @@ class ProcessPod:
         try:
             if server := not stored and _server(image, catalogue, config.image, self.oci):
                 image, config = self._stock(server, image, config)
+            elif not self.oci and catalogue.is_busybox(config.image):
+                image, config = self._applets(image, config)
             config = evolve(config, security=_security(config.security, image, stored))
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
@@ -194,6 +196,13 @@ class ProcessPod:
         )
         own = self.config.directory / "images" / config.name
         return prepare(server, entry, config, own, surroundings)
+
+    def _applets(self, image: Image, config: ContainerConfig) -> tuple[Image, ContainerConfig]:
+        from kube_actors.node.runtimes.process.applets import add_applets
+
+        assert self.config.directory is not None
+        own, path = self.config.directory / "applets", self._env()["PATH"]
+        return add_applets(image, config, own, path, has_namespaces=self.namespaces is not None)
 
     def _place(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None

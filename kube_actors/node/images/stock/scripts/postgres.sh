@@ -30,6 +30,8 @@ stock_run_file() {
 
 # The arguments are the server's.
 stock_initialize() {
+  [ -n "$POSTGRES_PASSWORD" ] || [ -z "${KUBE_ACTORS_PASSWORD_OPTIONAL:-}" ] ||
+    POSTGRES_HOST_AUTH_METHOD=trust
   [ -n "$POSTGRES_PASSWORD" ] || [ "${POSTGRES_HOST_AUTH_METHOD:-}" = trust ] ||
     stock_fail "Database is uninitialized and superuser password is not specified." \
       "Set POSTGRES_PASSWORD, or POSTGRES_HOST_AUTH_METHOD=trust."

@@ -69,17 +69,23 @@ def build_container_root(order: dict[str, Any]) -> None:
         os.makedirs(path, exist_ok=True)
         os.chmod(path, mode)
     _guard(order)
+    # Before the mounts, which would create a directory above a volume for root, and again in them.
+    _make_owned(order)
     for path, tree in mounts:
         _attach(tree, path)
+    _make_owned(order)
+    os.makedirs(order["directory"], exist_ok=True)
+    if order["sealed"]:
+        layer.seal()
+        seal(os.open("/", os.O_PATH))
+
+
+def _make_owned(order: dict[str, Any]) -> None:
     for path in order["owned"]:
         if not os.path.lexists(path):
             os.makedirs(path)
             if "become" in order:
                 os.chown(path, *order["become"][:2])
-    os.makedirs(order["directory"], exist_ok=True)
-    if order["sealed"]:
-        layer.seal()
-        seal(os.open("/", os.O_PATH))
 
 
 def _layered(layer: WritableLayer, path: str, place: str) -> int:
