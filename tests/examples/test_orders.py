@@ -19,17 +19,24 @@ FAULTS = {
 }
 
 
-def chaos_run(images, names):
+def chaos_run(images, names, requests="requests.yaml"):
     """Run the README's command with one fault for each named workload, 20 s apart."""
     entries = [
         {"at_s": 3 + 20 * index, "targets": [f"pod[app={name}]"], **FAULTS[name]}
         for index, name in enumerate(names)
     ]
-    command = f"chaos run -f deploy/ --images {images} --requests requests.yaml"
+    command = f"chaos run -f deploy/ --images {images}"
     # At this rate the worker always has a task that a fault can interrupt.
     command += " --rate 2 --masters 1 --nodes 1 --repeats 0 --schedule - --json"
     done = subprocess.run(
-        [*offline(), sys.executable, "-m", "kube_actors", *command.split()],
+        [
+            *offline(),
+            sys.executable,
+            "-m",
+            "kube_actors",
+            *command.split(),
+            f"--requests={requests}",
+        ],
         input=json.dumps({"format": 1, "faults": entries}),
         cwd=FOLDER,
         capture_output=True,
@@ -44,8 +51,10 @@ def chaos_run(images, names):
     ("name", "invariant"),
     [("postgres", "lost-writes"), ("redis", "duplicate-writes"), ("worker", "lost-writes")],
 )
-def test_a_fault_shows_its_bug(name, invariant):
-    result, output = chaos_run("images.yaml", [name])
+def test_a_fault_shows_its_bug(name, invariant, tmp_path):
+    impatient = tmp_path / "requests.yaml"
+    impatient.write_bytes((FOLDER / "requests.yaml").read_bytes() + b"settle: 45s\nwatch: 10s\n")
+    result, output = chaos_run("images.yaml", [name], impatient)
     assert [finding["property"] for finding in result["findings"]] == [invariant], output
     if name == "redis":
         assert "web:80/orders (writes) is down whenever redis is" in output
