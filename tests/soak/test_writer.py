@@ -85,6 +85,7 @@ def test_a_correct_store_passes_with_evidence(plan):
     assert result.traffic["service/default/web:80/rows (writes)"].failed > 0
 
 
+@pytest.mark.system
 def test_a_read_of_one_value_finds_a_late_duplicate(plan):
     store = Store(
         lambda number: (200, [0, 15] if number == 8 else [0]),
@@ -98,12 +99,20 @@ def test_a_read_of_one_value_finds_a_late_duplicate(plan):
     ("store", "message"),
     [
         (Store(lambda number: (403, [0])), "no write was acknowledged in 20 s.* got status 403"),
-        (Store(read=lambda store, rows: (404, rows)), "no read succeeded .* got status 404"),
+        pytest.param(
+            Store(read=lambda store, rows: (404, rows)),
+            "no read succeeded .* got status 404",
+            marks=pytest.mark.system,
+        ),
         (
             Store(read=lambda store, rows: (200 if store.reads == 1 else 503, rows)),
             "no final read .* got status 503",
         ),
-        (Store(lambda number: (202, [5 * (number - 1)])), "still changing"),
+        pytest.param(
+            Store(lambda number: (202, [5 * (number - 1)])),
+            "still changing",
+            marks=pytest.mark.system,
+        ),
     ],
 )
 def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
@@ -112,6 +121,7 @@ def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
     assert "acknowledged writes" not in result.evidence.checked
 
 
+@pytest.mark.system
 def test_requests_that_could_show_nothing_are_errors(plan):
     with pytest.raises(ValueError, match="are scripted"):
         soak.run_once(plan(None), 0)
@@ -121,6 +131,7 @@ def test_requests_that_could_show_nothing_are_errors(plan):
         soak.run_once(evolve(plan(None), manifests=app("other")), 0)
 
 
+@pytest.mark.system
 def test_a_finding_is_repeated_and_only_the_same_violation_counts(plan):
     delays = iter([[], [], [0, 0]])
     store = Store(lambda number: (200, next(delays) if number == 2 else [0]))
