@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 from kube_actors.host.skipping import ptrace
-from kube_actors.host.skipping.processes import NEVER, Process, field, packed, read_file
+from kube_actors.host.skipping.processes import NEVER, Process, field, packed
 from kube_actors.host.skipping.waits import ENDLESS, RESTART, WORKING, Arguments, Wait, decode
 
 _RESTART_UNLESS_HANDLED: Final = -514
@@ -15,8 +15,6 @@ _INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
 """The results of an interrupted call, with the kernel's internal codes for restarting it."""
 _STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 _SLEEPS: Final = b"voluntary_ctxt_switches"
-_COUNTED_MIN_NS: Final = 200_000_000
-"""A shorter wait may begin anew at a signal, which saves reading the thread's status."""
 
 
 class Thread:
@@ -40,7 +38,7 @@ class Thread:
 
     def open(self) -> None:
         """Open its files in /proc, which a later change of its user could prevent."""
-        for name in ("syscall", "schedstat")[len(self._files) :]:
+        for name in ("syscall", "schedstat", "status")[len(self._files) :]:
             self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
 
     def close(self) -> None:
@@ -67,7 +65,7 @@ class Thread:
         return self.wait
 
     def _read(self) -> Wait:
-        if len(self._files) < 2:
+        if len(self._files) < 3:
             self.open()
         runs, line = os.pread(self._files[1], 128, 0), os.pread(self._files[0], 256, 0)
         if line.startswith(b"running") or self._is_expiring:
@@ -78,11 +76,12 @@ class Thread:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
         words = line.split()
         call, arguments = int(words[0]), tuple(int(word, 16) for word in words[1:8])
-        status = b""
-        if self._sleeps >= 0 and arguments == self._last[0]:
-            status = self._status()
-            if field(status, b"State") == b"t":  # It awaits the tracer, and may then go on.
-                return WORKING
+        status = self._status()
+        # Any call can wait for a disk or a lock of the kernel, or have stopped for the tracer.
+        if (state := field(status, b"State")) not in (b"S", b"Z"):
+            return WORKING
+        if state == b"Z":
+            return Wait(hold=f"the first thread of {self.process.name} has exited")
         if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
             return WORKING
         if not (self._goes_on and self._is_last(call, arguments, status, 1)):
@@ -94,14 +93,13 @@ class Thread:
     def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
         if call != RESTART or arguments != self._last[0]:
             self._call = call
-        self._last, self._sleeps = ((), WORKING), -1
-        wait = decode(self.process, self.number, self._call, arguments, self._foreign)
+        self._last = ((), WORKING)
+        wait = decode(self.process, self._call, arguments, self._foreign)
         self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
-        if wait.left_at or (wait.length_ns >= _COUNTED_MIN_NS and not wait.is_absolute):
-            self._sleeps = int(field(status or self._status(), _SLEEPS))
+        self._sleeps = int(field(status, _SLEEPS))
 
     def _status(self) -> bytes:
-        return read_file(f"{self._directory}/status")
+        return os.pread(self._files[2], 16384, 0)
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
         """Check that this is the last wait still, and no later one with the same arguments.
@@ -110,8 +108,6 @@ class Thread:
         """
         if arguments != self._last[0] or self._last[1].hold:
             return False
-        if self._sleeps < 0:
-            return call == RESTART
         before, self._sleeps = self._sleeps, int(field(status, _SLEEPS))
         return call == RESTART or self._sleeps <= before + sleeps_max
 
@@ -147,6 +143,7 @@ class Thread:
         sleeps_max = 2 if self._goes_on else 1 if self._line else -1
         self.wait, self._line = WORKING, b""
         self._was_paused |= number in _STOP_SIGNALS
+        self.open()
         registers = ptrace.Registers(self.number)
         call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
         if call < 0 or result not in _INTERRUPTED or not self.process.is_shifted:

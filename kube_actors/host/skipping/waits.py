@@ -12,7 +12,7 @@ import stat
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
-from kube_actors.host.skipping.processes import NEVER, SECOND, Process, field, read_file
+from kube_actors.host.skipping.processes import NEVER, SECOND, Process
 from kube_actors.host.skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
 
 Arguments = tuple[int, ...]
@@ -147,9 +147,7 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
     return ENDLESS if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode) else WORKING
 
 
-def decode(
-    process: Process, thread: int, call: int, arguments: Arguments, foreign: Collection[str]
-) -> Wait:
+def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
     """Describe a wait that has just begun. Raises OSError or ValueError if it has ended since.
 
     ``foreign`` names the pipes, sockets and terminals that lead outside the traced processes.
@@ -158,10 +156,7 @@ def decode(
         return _TIMED[call](process, arguments)
     if call in _READS or call in _WRITES:
         return _transfer(process, call, arguments[0] & 0xFFFFFFFF, foreign)
-    state = field(read_file(f"/proc/{process.pid}/task/{thread}/status"), b"State")
-    if state == b"Z":  # The first thread has left the process to the others.
-        return ENDLESS
-    if state != b"S" or call < 0:
+    if call < 0:  # a page fault
         return WORKING
     if call in _UNTIMED:
         return ENDLESS

@@ -10,6 +10,7 @@ import pytest
 from kube_actors.host import is_skipping, skipped_time
 from kube_actors.host.skipping import session
 from tests.host.skipping.driver import command, skipped
+from tests.programs import find_program
 
 pytestmark = pytest.mark.system
 
@@ -73,6 +74,15 @@ def test_a_wait_that_is_not_understood_holds_the_clock_and_is_named():
     """)
     assert status.skipped_s == 0
     assert "waits in io_getevents, which is not understood" in status.notes[0]
+
+
+@pytest.mark.system("ip", "unshare")
+def test_no_timeout_overtakes_a_request_to_the_kernel():
+    """Deleting a link sleeps inside ``sendmsg`` until every processor has passed by."""
+    lines = "link add one type veth peer name two\nlink del one\n" * 10
+    words = ["unshare", "--map-root-user", "--net", find_program("ip"), "-batch", "-"]
+    _, status = skipped(f"subprocess.run({words}, input={lines.encode()}, timeout=600, check=True)")
+    assert status.skipped_s < 60
 
 
 def test_nothing_is_skipped_inside_real_time_only():
