@@ -83,14 +83,14 @@ def kill_node(skip_idle: bool, kill_s: float) -> Measured:
 
 
 class QuietHour(ChaosRun):
-    length_s = HOUR_S
+    trouble: Counter[str]
 
     async def play(self, schedule: faults.Schedule, end_s: float) -> None:
-        before = await self.count()
-        for _ in range(looks := math.ceil(self.length_s / LOOK_S)):
-            await anyio.sleep(self.length_s / looks)  # An Event is kept for an hour only.
+        before, self.trouble = await self.count(), Counter()
+        for _ in range(looks := math.ceil(HOUR_S / LOOK_S)):
+            await anyio.sleep(HOUR_S / looks)  # An Event is kept for an hour only.
             now = await self.count()
-            self.trouble = getattr(self, "trouble", Counter()) | (now - before)
+            self.trouble = self.trouble | (now - before)
 
     async def count(self) -> Counter[str]:
         client, found = self.cluster.client, Counter[str]()
@@ -98,7 +98,7 @@ class QuietHour(ChaosRun):
             found["failed probes"] += event.get("count", 1) * (event["reason"] == "Unhealthy")
         for pod in await client.items("pods"):
             found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
-            log = await client.logs(pod["metadata"]["name"])
+            log = await client.logs(pod["metadata"]["namespace"], pod["metadata"]["name"])
             found["restarts"] += log.count("WORKER TIMEOUT")
         for lease in await client.items("leases", namespace="kube-system"):
             found["elections"] += lease["spec"].get("leaseTransitions", 0)
@@ -107,15 +107,15 @@ class QuietHour(ChaosRun):
         return found
 
 
-def run_quietly(seed: int, length_s: float) -> Counter[str]:
+def run_quietly(seed: int) -> Counter[str]:
     run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule()), seed)
-    run.length_s, began_s = length_s, time.monotonic()
+    began_s = time.monotonic()
     result = run.execute()
     if result.violation:
         sys.exit(f"the fixed application failed: {result.violation}")
     run.trouble["failed requests"] += sum(traffic.failed for traffic in result.traffic.values())
     took_s = time.monotonic() - began_s
-    print(f"{length_s:g} s in {took_s:.0f} s", dict(run.trouble), *result.warnings, file=sys.stderr)
+    print(f"an hour in {took_s:.0f} s", dict(run.trouble), *result.warnings, file=sys.stderr)
     return run.trouble
 
 
@@ -149,16 +149,16 @@ def main() -> None:
     given = parser.parse_args()
     if obstacle := skipping_obstacle():
         sys.exit(f"idle time cannot be skipped: {obstacle}")
-    runs, hours, kill_s, hour_s = given.runs, given.hours, KILL_S, HOUR_S
+    runs, hours, kill_s = given.runs, given.hours, KILL_S
     if given.smoke:
-        runs, hours, kill_s, hour_s = 1, 1, 5.0, 5.0
+        runs, hours, kill_s = 1, 0, 5.0
     with_real_time = not (given.smoke or given.no_real_time)
     rows = compare(runs, kill_s, with_real_time=with_real_time) if runs else []
-    trouble = sum((run_quietly(seed, hour_s) for seed in range(hours)), Counter[str]())
+    trouble = sum((run_quietly(seed) for seed in range(hours)), Counter[str]())
     for what in ("failed requests", "failed probes", "restarts", "elections") if hours else ():
-        rows.append(Row(what, trouble[what], f"in {hours * hour_s / HOUR_S:g} hours"))
+        rows.append(Row(what, trouble[what], f"in {hours} hours"))
     publish("simulation_real_applications", f"median of {runs}", rows, as_json=given.json)
-    sys.exit(bool(trouble) and not given.smoke)
+    sys.exit(bool(trouble))
 
 
 if __name__ == "__main__":

@@ -81,8 +81,8 @@ def test_no_timeout_overtakes_a_request_to_the_kernel():
     """Deleting a link sleeps inside ``sendmsg`` until every processor has passed by."""
     lines = "link add one type veth peer name two\nlink del one\n" * 10
     words = ["unshare", "--map-root-user", "--net", find_program("ip"), "-batch", "-"]
-    _, status = skipped(f"subprocess.run({words}, input={lines.encode()}, timeout=600, check=True)")
-    assert status.skipped_s < 60
+    _, status = skipped(f"subprocess.check_output({words}, input={lines.encode()}, timeout=600)")
+    assert status.skipped_s < 1
 
 
 def test_nothing_is_skipped_inside_real_time_only():

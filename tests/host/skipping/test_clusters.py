@@ -1,0 +1,91 @@
+"""Clusters with real pods on skipped time, by each way in."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import kube_actors
+from kube_actors.host import skipping_obstacle
+
+ROOT = Path(__file__).parents[3]
+DRIFT = '''
+import time
+
+import pytest
+
+POD = """
+apiVersion: v1
+kind: Pod
+metadata: {name: clock}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers: [{name: a, image: a, command: [sh, -c, "while sleep 10; do date +%s; done"]}]
+"""
+
+
+@pytest.mark.cluster(masters=1, nodes=1, runtime="process")
+def test_drift(cluster):
+    def readings():
+        return list(map(int, cluster.run(cluster.cluster.client.logs, "default", "clock").split()))
+
+    cluster.apply(POD)
+    cluster.wait_for("pod/clock", "Ready")
+    with cluster.faults.clock_drift("pod/default/clock", 3) as handle:
+        time.sleep(100)
+        assert 27 <= len(readings()) <= 33
+        assert 165 < readings()[-1] - time.time() < 215
+    time.sleep(25)
+    assert -15 < readings()[-1] - time.time() <= 0
+    assert not handle.warnings
+'''
+
+
+def python(*words, cwd):
+    if obstacle := skipping_obstacle():
+        pytest.skip(obstacle)
+    words = [sys.executable, "-m", *words]
+    return subprocess.run(words, cwd=cwd, capture_output=True, text=True, timeout=500, check=False)
+
+
+def skipped_s(text):
+    return int(re.search(r"([\d,]+) s of idle time were skipped", text)[1].replace(",", ""))
+
+
+@pytest.mark.system
+def test_run_skips_the_waits_of_its_command_and_keeps_its_exit_code(tmp_path):
+    script = "SECONDS=0; sleep 120; echo $SECONDS; exit 7"
+    done = python("kube_actors", "run", "--skip-idle", "--", "bash", "-c", script, cwd=tmp_path)
+    assert done.returncode == 7, done.stderr
+    assert 120 <= int(done.stdout) < 130
+    assert skipped_s(done.stderr) > 60
+    assert "real time" not in done.stderr
+
+
+@pytest.mark.system
+def test_under_pytest_the_clock_of_a_real_pod_drifts_until_it_is_healed(tmp_path):
+    (tmp_path / "test_drift.py").write_text(DRIFT)
+    done = python("pytest", "--kube-actors-skip-idle", "-p", "no:schemathesis", cwd=tmp_path)
+    assert done.returncode == 0, done.stdout
+    assert skipped_s(done.stdout) > 60
+
+
+@pytest.mark.system("runc", "crun")
+@pytest.mark.parametrize("runtime", ["runc", "crun"])
+def test_a_container_is_probed_and_ended_on_skipped_time(runtime, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBE_ACTORS_TEST_MODE", f"{runtime} namespaces")
+    options = ["--kube-actors-skip-idle", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t"]
+    test = "tests/node/real/test_contract.py::test_it_is_probed_talked_to_and_asked_to_end"
+    done = python("pytest", *options, test, cwd=ROOT)
+    assert "1 passed" in done.stdout, done.stdout
+    assert "real time" not in done.stdout
+
+
+def test_virtual_time_and_skipped_time_exclude_each_other():
+    async def main():
+        raise AssertionError("it ran")
+
+    with pytest.raises(ValueError, match="skip_idle is for real processes"):
+        kube_actors.run(main, virtual_time=True, skip_idle=True)
