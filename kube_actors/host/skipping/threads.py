@@ -47,12 +47,15 @@ class Thread:
             os.close(self._files.pop())
 
     def still_sleeps(self) -> bool:
-        """Check that nothing has woken it. That is enough if its process has used no CPU time."""
+        """Check that nothing has woken it since it was read, even if it has not run yet."""
         line = os.pread(self._files[0], 256, 0)
-        return not line.startswith(b"running") if self.is_paused else line == self._line
+        if line == self._line or (self.is_paused and not line.startswith(b"running")):
+            return True
+        self.wait = WORKING
+        return False
 
     def read(self) -> Wait:
-        """Find out what it does now."""
+        """Find out what it does, if it has run since it was last read."""
         if self.is_paused:
             self.wait = ENDLESS
             return ENDLESS
@@ -67,10 +70,15 @@ class Thread:
     def _read(self) -> Wait:
         if len(self._files) < 3:
             self.open()
-        runs, line = os.pread(self._files[1], 128, 0), os.pread(self._files[0], 256, 0)
-        if line.startswith(b"running") or self._is_expiring:
+        if self._is_expiring:
             return WORKING
-        if line == self._line and runs == self._runs and not self._last[1].hold:
+        runs = os.pread(self._files[1], 128, 0)
+        is_same = runs == self._runs and not self._last[1].hold
+        if is_same and not self.wait.hold and self._line:
+            return self._last[1]  # It has not run. If it has been woken, still_sleeps shows that.
+        if (line := os.pread(self._files[0], 256, 0)).startswith(b"running"):
+            return WORKING
+        if is_same and line == self._line:
             return self._last[1]
         if not self.process.is_shifted:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")

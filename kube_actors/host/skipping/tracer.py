@@ -138,7 +138,6 @@ class Tracer:
             for threads in tree.threads.values():
                 for thread in threads.values():
                     if not thread.still_sleeps():
-                        thread.read()
                         self._working = [thread]
                         return False
             is_same = all(
