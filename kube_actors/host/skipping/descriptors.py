@@ -18,9 +18,9 @@ from kube_actors.host.skipping.waits import WORKS
 KERNEL: Final = "a TCP connection waits for a timer of the kernel"
 _RING, _TIMERFD = "anon_inode:[io_uring]", "anon_inode:[timerfd]"
 _SO_PEERCRED, _SO_NETNS_COOKIE = 17, 71
-_SCAN_NS: Final = 2 * SECOND
-"""How long a connection can go unnoticed, if it replaced a file and no filter reported it. Linux
-before 6.2 does not count descriptors, so there all are read each time."""
+# How long a connection can go unnoticed if it replaced a file, and no filter reported its connect.
+# Linux before 6.2 does not count descriptors, so there all are read each time.
+_ROOT_SCAN_NS, _SCAN_NS = 2 * SECOND, 30 * SECOND
 _BACKLOG: Final = slice(11 * 9, 12 * 9 - 1)
 """The twelfth column of /proc/net/softnet_stat."""
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
@@ -132,7 +132,8 @@ class Descriptors:
     def _refresh(self, process: Process, now_ns: int) -> None:
         """Read the connections of a process that has run, and look for new ones if need be."""
         count, scanned_ns = self._scans.get(process.pid, (0, 0))
-        is_recent = count and now_ns < scanned_ns + _SCAN_NS and not process.has_connected
+        period_ns = _ROOT_SCAN_NS if process.pid == self._root else _SCAN_NS
+        is_recent = count and now_ns < scanned_ns + period_ns and not process.has_connected
         is_same = is_recent and os.stat(f"/proc/{process.pid}/fd").st_size == count
         if not (is_same and self._read_connections(process, now_ns)):
             self._scan(process, now_ns)

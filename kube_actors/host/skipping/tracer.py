@@ -5,6 +5,7 @@ It is a child of the process that it traces, and takes that one's requests from 
 
 import ctypes
 import fcntl
+import gc
 import json
 import os
 import resource
@@ -229,6 +230,7 @@ def main(descriptor: int) -> None:
         return
     fcntl.fcntl(descriptor, fcntl.F_SETOWN, os.getpid())
     fcntl.fcntl(descriptor, fcntl.F_SETFL, os.O_ASYNC)
+    gc.freeze()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     ptrace.libc.prctl(_SET_TIMER_SLACK, ctypes.c_long(1000))
     try:
