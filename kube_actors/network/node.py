@@ -9,6 +9,7 @@ from typing import NamedTuple
 import anyio
 
 from kube_actors.api import ipv6_counterpart, stacked, with_port
+from kube_actors.host import links_changed
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, table
 
 OUTER_MAC, INNER_MAC = bytes((2, 0, 0, 0, 0, 1)), bytes((2, 0, 0, 0, 0, 2))
@@ -205,6 +206,7 @@ class NodeNetwork:
         await self.nft(table("inet power", chains if is_silent else {}))
         self._is_silent = is_silent
         self.fabric.note_silence(self.number, is_silent)
+        links_changed()
 
     def _both(self, address: str) -> tuple[str, ...]:
         return stacked(address, self.fabric.dual_stack)

@@ -90,12 +90,14 @@ class Descriptors:
         for table in (self._rings, self._scans, self._processes):
             table.pop(process.pid, None)
 
-    def links_changed(self, processes: Iterable[Process], now_ns: int, *, is_cut: bool) -> None:
-        """Follow a change of what the network delivers."""
+    def links_changed(
+        self, processes: Iterable[Process], now_ns: int, *, is_cut: bool | None
+    ) -> None:
+        """Follow a change of what the network delivers. None leaves ``is_cut`` as it is."""
         for process in processes:
             with suppress(OSError):
                 self._scan(process, now_ns)
-        self._is_cut, self._is_stale = is_cut, True
+        self._is_cut, self._is_stale = self._is_cut if is_cut is None else is_cut, True
         for name, known in self._sockets.items():
             if known.connection:
                 with suppress(OSError), self._open(name, known) as opened:

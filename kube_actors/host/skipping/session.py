@@ -198,8 +198,8 @@ def real_time_only(reason: str = "") -> Iterator[None]:
         _tell("hold", reason, -1)
 
 
-def links_changed(*, is_cut: bool) -> None:
-    """Say that packets have another fate from now, and whether some link drops all of them."""
+def links_changed(*, is_cut: bool | None = None) -> None:
+    """Say that packets have another fate from now and, if known, whether a link drops them all."""
     _tell("links", is_cut)
 
 
