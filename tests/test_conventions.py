@@ -56,6 +56,7 @@ ALLOWED = {
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
+    "kube_actors/host/skipping/file_times.py": {"time.sleep", "time.time_ns"},
     "kube_actors/host/skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/skipping/tracer.py": {"time.sleep"},
     "kube_actors/host/skipping/vdso.py": {"time.time_ns"},

@@ -5,13 +5,14 @@ import os
 import signal
 from typing import Final
 
-CONT, _GETREGS, _SETREGS, _SYSCALL = 7, 12, 13, 24
+CONT, _GETREGS, _SETREGS, SYSCALL = 7, 12, 13, 24
 SETOPTIONS, _GETEVENTMSG, SEIZE, INTERRUPT, LISTEN = 0x4200, 0x4201, 0x4206, 0x4207, 0x4208
 _GETSIGMASK, _SETSIGMASK = 0x420A, 0x420B
 FOLLOW: Final = 0b10011111
 """The options that mark system call stops, and report fork, vfork, clone, exec and seccomp."""
 KILL_ON_EXIT: Final = 1 << 20
 BIRTH_EVENTS, EXEC_EVENT, SECCOMP_EVENT, STOP_EVENT = (1, 2, 3), 4, 7, 128
+SYSCALL_STOP: Final = signal.SIGTRAP | 0x80
 ALL_CHILDREN: Final = 0x40000000
 RAX, ORIG_RAX, _RIP, RSP = 10, 15, 16, 19
 _ARGUMENTS: Final = (14, 13, 12, 7, 9, 8)
@@ -50,7 +51,7 @@ class Registers:
     """The registers of a stopped thread."""
 
     def __init__(self, thread: int) -> None:
-        self.thread, self.words = thread, _Words()
+        self._thread, self.words = thread, _Words()
         request(_GETREGS, thread, ctypes.addressof(self.words))
 
     @property
@@ -69,14 +70,9 @@ class Registers:
         self.words[RAX], self.words[ORIG_RAX] = result, -1
         self.store()
 
-    def repeat(self) -> None:
-        """Make a thread that has stopped at the exit of a system call enter that call again."""
-        self.words[RAX], self.words[_RIP] = self.words[ORIG_RAX], self.words[_RIP] - 2
-        self.store()
-
     def store(self) -> None:
         """Give the thread these registers."""
-        request(_SETREGS, self.thread, ctypes.addressof(self.words))
+        request(_SETREGS, self._thread, ctypes.addressof(self.words))
 
 
 def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
@@ -87,22 +83,22 @@ def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
     request(_SETSIGMASK, thread, ctypes.addressof(blocked), 8)
     registers.words[_RIP], registers.words[RAX], registers.words[ORIG_RAX] = syscall_at, number, -1
     registers.set_arguments(*arguments)
-    run_to_boundary(thread)
-    result: int = run_to_boundary(thread).words[RAX]
+    _run_to_boundary(thread)
+    result: int = _run_to_boundary(thread).words[RAX]
     saved.store()
     request(_SETSIGMASK, thread, ctypes.addressof(mask), 8)
     return result
 
 
-def run_to_boundary(thread: int) -> Registers:
+def _run_to_boundary(thread: int) -> Registers:
     """Let a stopped thread run to the entry or the exit of its system call. Raises ThreadEnded."""
     was_stopped = False
     while True:
-        request(_SYSCALL, thread)
+        request(SYSCALL, thread)
         status = os.waitpid(thread, ALL_CHILDREN)[1]
         if not os.WIFSTOPPED(status):
             raise ThreadEnded(thread, status)
-        if os.WSTOPSIG(status) == signal.SIGTRAP | 0x80:
+        if os.WSTOPSIG(status) == SYSCALL_STOP:
             if was_stopped:
                 os.kill(thread, signal.SIGSTOP)
             return Registers(thread)

@@ -161,6 +161,7 @@ class Tracer:
         if (step_ns := max(reached) - self._clock.now()) > 0:
             self._clock.skipped_ns += step_ns
             self._jumps += 1
+            tree.file_times.jumped(self._clock.skipped_ns)
             for process in tree.processes.values():
                 try:
                     process.clocks.skip_to(self._clock.skipped_ns)

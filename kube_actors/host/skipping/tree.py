@@ -6,6 +6,7 @@ from contextlib import suppress
 
 from kube_actors.host.skipping import ptrace, readings, seccomp
 from kube_actors.host.skipping.descriptors import Descriptors
+from kube_actors.host.skipping.file_times import STATS, UTIMENSAT, FileTimes
 from kube_actors.host.skipping.processes import Process, SharedClock, field, read_file
 from kube_actors.host.skipping.threads import Thread
 from kube_actors.host.skipping.timers import Timers
@@ -28,8 +29,7 @@ class Tree:
         self._by_number: dict[int, Thread] = {}
         self._traced = {root}
         self._foreign = frozenset(self.root.descriptors().values())
-        self._repeating: set[int] = set()
-        self.timers = Timers(self.processes.values)
+        self.timers, self.file_times = Timers(self.processes.values), FileTimes()
         self.descriptors = Descriptors(root, self._foreign, self._traced)
         while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
             for number in unknown:
@@ -70,27 +70,30 @@ class Tree:
             return
         event, signalled = status >> 16, os.WSTOPSIG(status)
         is_paused = event == ptrace.STOP_EVENT and signalled != signal.SIGTRAP
+        request = ptrace.LISTEN if is_paused else ptrace.CONT
+        is_delivery = not event and signalled != ptrace.SYSCALL_STOP
         try:
             thread = self._by_number.get(number) or self._adopt(number)
             thread.is_paused, thread.process.cpu_ns = is_paused, -1
-            self._stopped(thread, event, signalled)
+            if is_delivery or event == ptrace.STOP_EVENT:
+                thread.stopped(signalled, is_delivery=is_delivery)
+            else:
+                request = self._stopped_in_call(thread, event)
         except ptrace.ThreadEnded:
             self._remove(number)
             return
         except (OSError, ValueError):
             pass  # It has been killed, or holds the clock because it cannot be inspected.
         with suppress(OSError):
-            request = ptrace.LISTEN if is_paused else ptrace.CONT
-            ptrace.request(request, number, 0 if event else signalled)
+            ptrace.request(request, number, signalled if is_delivery else 0)
 
-    def _stopped(self, thread: Thread, event: int, signalled: int) -> None:
+    def _stopped_in_call(self, thread: Thread, event: int) -> int:
         process = thread.process
-        if event in (0, ptrace.STOP_EVENT):
-            thread.stopped(signalled, is_delivery=not event)
-            return
         thread.woke()
         if event == ptrace.SECCOMP_EVENT:
-            self._answer(process, ptrace.Registers(thread.number))
+            return self._answer(process, ptrace.Registers(thread.number))
+        if not event:
+            self.file_times.correct(process, ptrace.Registers(thread.number))
         elif event == ptrace.EXEC_EVENT:
             self._drop_threads(process)
             self.timers.forget(process, keep_alarm=True)
@@ -99,19 +102,24 @@ class Tree:
         elif (child := ptrace.event_message(thread.number)) not in self._by_number:
             # The clock must not jump between a birth and the child's first stop.
             self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
+        return ptrace.CONT
 
-    def _answer(self, process: Process, registers: ptrace.Registers) -> None:
+    def _answer(self, process: Process, registers: ptrace.Registers) -> int:
+        """Handle a call that the filter reported, and return the request that lets it go on."""
         call = registers.words[ptrace.ORIG_RAX]
-        if not process.is_shifted or registers.thread in self._repeating:
-            self._repeating.discard(registers.thread)
-        elif call == seccomp.CONNECT:
+        if not process.is_shifted:
+            return ptrace.CONT
+        if call in STATS:
+            return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
+        if call == seccomp.CONNECT:
             process.has_connected = True
+        elif call == UTIMENSAT:
+            self.file_times.note_named(process, registers)
         elif call in readings.READS:
             readings.read_clock(process, registers)
-        elif call != seccomp.UTIMENSAT:
+        else:
             self.timers.answer(process, registers)
-        elif not readings.touch(process, registers):
-            self._repeating.add(registers.thread)
+        return ptrace.CONT
 
     def _adopt(self, number: int) -> Thread:
         status = read_file(f"/proc/{number}/status")

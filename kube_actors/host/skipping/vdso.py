@@ -50,8 +50,8 @@ _STUB: Final = bytes.fromhex(
 )
 _FUNCTIONS: Final = {"clock_gettime": 0x00, "gettimeofday": 0x7D, "time": 0x9F}
 _SYSCALL: Final = 0x0B
-# After the code: the skipped time, a byte that selects one of two adjustments, and spare room.
-_SKIPPED, _SELECTOR, _ADJUSTMENTS, _SPARE, _SIZE = 192, 200, 208, 288, 320
+# After the code: the skipped time, a byte that selects an adjustment, and two adjustments.
+_SKIPPED, _SELECTOR, _ADJUSTMENTS, _SIZE = 192, 200, 208, 288
 _ADJUSTMENT: Final = struct.Struct("<5q")
 _JUMP: Final = struct.Struct("<Bi")
 _JMP: Final = 0xE9
@@ -150,7 +150,6 @@ class ShiftedClocks:
     Attributes:
         adjustment: The skew and drift of the process.
         syscall_at: The address of a ``syscall`` instruction in the process.
-        spare_at: The address of 32 bytes that the process does not use.
     """
 
     def __init__(self, pid: int) -> None:
@@ -170,7 +169,7 @@ class ShiftedClocks:
             raise
         self._selected = found[_SELECTOR]
         self.adjustment = Adjustment(*_ADJUSTMENT.unpack_from(found, _ADJUSTMENTS + self._selected))
-        self.syscall_at, self.spare_at = self._stub + _SYSCALL, self._stub + _SPARE
+        self.syscall_at = self._stub + _SYSCALL
 
     def skip_to(self, skipped_ns: int) -> None:
         """Put all clocks this far ahead of the machine's. No thread of the process may run."""

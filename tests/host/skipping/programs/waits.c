@@ -177,7 +177,16 @@ static long status_of_child(void) {
     CASE(raw_clocks, struct timespec t; struct timeval v; sleep(unit); long before = time(NULL); syscall(SYS_clock_gettime, CLOCK_REALTIME, &t); \
          syscall(SYS_gettimeofday, &v, NULL); return (t.tv_sec >= before) + (v.tv_sec >= before) + (syscall(SYS_time, NULL) >= before - 1)) \
     CASE(touch, struct stat s; int f = fileno(tmpfile()); sleep(unit); long before = time(NULL); futimens(f, NULL); \
-         return fstat(f, &s), s.st_mtime >= before - 1)
+         return fstat(f, &s), s.st_mtime >= before - 1) \
+    CASE(file_ages, struct stat s; int f = fileno(tmpfile()); write(f, "a", 1); long before = time(NULL); sleep(unit); \
+         return fstat(f, &s), labs(s.st_mtime - before) < 20) \
+    CASE(change_time, struct stat s; int f = fileno(tmpfile()); sleep(unit); long before = time(NULL); fchmod(f, 0600); \
+         return syscall(SYS_fstat, f, &s), s.st_ctime >= before - 1) \
+    CASE(statx, int64_t s[32]; int f = fileno(tmpfile()); sleep(unit); long before = time(NULL); write(f, "a", 1); \
+         return syscall(332, f, "", AT_EMPTY_PATH, 0x7ff, s), s[14] >= before - 1) \
+    CASE(named_file_time, struct stat s; int f = fileno(tmpfile()); struct timespec t; sleep(unit); \
+         syscall(SYS_clock_gettime, CLOCK_REALTIME, &t); futimens(f, (struct timespec[]){t, t}); \
+         return fstat(f, &s), s.st_mtim.tv_sec == t.tv_sec && s.st_mtim.tv_nsec == t.tv_nsec)
 
 #define CASE(name, ...) static long case_##name(void) { __VA_ARGS__; }
 CASES
