@@ -7,8 +7,16 @@ from collections.abc import Collection
 from typing import Final
 
 from kube_actors.host.skipping import ptrace
-from kube_actors.host.skipping.processes import NEVER, Process, field, packed
-from kube_actors.host.skipping.waits import ENDLESS, RESTART, WORKING, Arguments, Wait, decode
+from kube_actors.host.skipping.processes import NEVER, Process, field, packed, read_file
+from kube_actors.host.skipping.waits import (
+    ENDLESS,
+    RESTART,
+    WORKING,
+    Arguments,
+    Wait,
+    decode,
+    restarted_call,
+)
 
 _RESTART_UNLESS_HANDLED: Final = -514
 _INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
@@ -99,8 +107,10 @@ class Thread:
         return self._last[1]
 
     def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
-        if call != RESTART or arguments != self._last[0]:
+        if call != RESTART:
             self._call = call
+        elif arguments != self._last[0] or self._call == RESTART:
+            self._call = restarted_call(read_file(f"{self._directory}/wchan"), arguments)
         self._last = ((), WORKING)
         wait = decode(self.process, self._call, arguments, self._foreign)
         self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns

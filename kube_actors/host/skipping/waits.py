@@ -147,6 +147,13 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
     return ENDLESS if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode) else WORKING
 
 
+def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
+    """Tell from the kernel's function which call a ``RESTART`` of unknown origin continues."""
+    if b"nanosleep" in sleeps_in:
+        return 230 if arguments[0] in ELAPSED_CLOCKS else 35
+    return 7 if b"poll" in sleeps_in else 202 if b"futex" in sleeps_in else RESTART
+
+
 def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
     """Describe a wait that has just begun. Raises OSError or ValueError if it has ended since.
 

@@ -85,6 +85,16 @@ def test_no_timeout_overtakes_a_request_to_the_kernel():
     assert status.skipped_s < 1
 
 
+def test_a_wait_that_a_stop_interrupted_before_the_start_is_understood():
+    before = """
+        import select
+        threading.Thread(target=select.poll().poll, daemon=True).start()
+        subprocess.run("sleep 0.1; kill -STOP $PPID; sleep 0.1; kill -CONT $PPID", shell=True)
+    """
+    _, status = skipped("time.sleep(5)", before)
+    assert status.jumps == 1
+
+
 def test_nothing_is_skipped_inside_real_time_only():
     lines, status = skipped("""
         with skipping.real_time_only():
