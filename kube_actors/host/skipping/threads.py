@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 from kube_actors.host.skipping import ptrace
-from kube_actors.host.skipping.processes import NEVER, Process, field, packed, read_file
+from kube_actors.host.skipping.processes import NEVER, SECOND, Process, field, packed, read_file
 from kube_actors.host.skipping.waits import (
     ENDLESS,
     RESTART,
@@ -42,6 +42,7 @@ class Thread:
         # The last wait stays known while the thread runs, because it may go on after a stop.
         self._last: tuple[Arguments, Wait] = ((), WORKING)
         self._call = self._sleeps = self._skipped_ns = -1
+        self._exited_ns = NEVER
         self._goes_on = self._is_expiring = self._was_paused = False
 
     def open(self) -> None:
@@ -96,8 +97,12 @@ class Thread:
         # Any call can wait for a disk or a lock of the kernel, or have stopped for the tracer.
         if (state := field(status, b"State")) not in (b"S", b"Z"):
             return WORKING
-        if state == b"Z":
-            return Wait(hold=f"the first thread of {self.process.name} has exited")
+        if state == b"Z":  # Usually the other threads are about to follow.
+            now_ns = self.process.shared.now()
+            self._exited_ns = min(self._exited_ns, now_ns)
+            is_alone = now_ns > self._exited_ns + SECOND
+            reason = f"the first thread of {self.process.name} has exited"
+            return Wait(hold=reason) if is_alone else WORKING
         if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
             return WORKING
         if not (self._goes_on and self._is_last(call, arguments, status, 1)):

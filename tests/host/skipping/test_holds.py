@@ -43,7 +43,8 @@ print(child.returncode)
 def test_no_timeout_overtakes_work(work, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     lines, status = skipped(RACE.format(CHILD.format(work)))
-    assert (lines, status.skipped_s) == (["0"], 0)
+    assert lines == ["0"]
+    assert status.skipped_s < 1  # At the end, ``communicate`` polls for the exit.
 
 
 @pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_UNIX], ids=["TCP", "Unix"])
@@ -54,7 +55,7 @@ def test_a_connection_to_the_outside_holds_the_clock_and_is_named(family):
         lines, status = skipped(f"""
             with socket.socket({family:d}) as client:
                 client.connect({server.getsockname()!r})
-                time.sleep(1.2)
+                time.sleep(2)
                 print(skipping.skipping_status().skipped_s)
             time.sleep(1000)
         """)
@@ -70,7 +71,7 @@ def test_a_wait_that_is_not_understood_holds_the_clock_and_is_named():
         libc, context, events = ctypes.CDLL(None), ctypes.c_long(), (ctypes.c_long * 4)()
         libc.syscall(206, 1, ctypes.byref(context))
         threading.Timer(1, int).start()
-        libc.syscall(208, context, 1, 1, events, (ctypes.c_long * 2)(1, 300_000_000))
+        libc.syscall(208, context, 1, 1, events, (ctypes.c_long * 2)(2, 0))
     """)
     assert status.skipped_s == 0
     assert "waits in io_getevents, which is not understood" in status.notes[0]

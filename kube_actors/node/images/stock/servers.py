@@ -41,7 +41,7 @@ class Server:
     starts_as_root: bool = True
     stop_signal: int = signal.SIGTERM
     working_dir: str = ""
-    env: Mapping[str, str] = field(factory=dict)
+    env: Mapping[str, str] = field(factory=dict, repr=False)
     volumes: tuple[str, ...] = ()
     directories: tuple[str, ...] = ()
     version: str = ""
