@@ -51,7 +51,8 @@ class Thread:
             self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
 
     def close(self) -> None:
-        """Close its files."""
+        """Close its files. From now on it reads as one that never wakes."""
+        self.is_paused = True
         while self._files:
             os.close(self._files.pop())
 

@@ -126,6 +126,17 @@ def test_the_end_kills_only_what_began_inside_and_restores_the_clock():
     assert printed.splitlines()[1:] == ["None -9 True", "124"]
 
 
+def test_the_tracer_keeps_no_descriptor_of_a_process_that_has_ended():
+    lines, _ = skipped("""
+        (tracer,) = open(f"/proc/self/task/{os.getpid()}/children").read().split()
+        for _ in range(2):
+            subprocess.run(["sh", "-c", "for i in $(seq 50); do env env true; done"])
+            time.sleep(100)
+            print(len(os.listdir(f"/proc/{tracer}/fd")))
+    """)
+    assert abs(int(lines[1]) - int(lines[0])) < 5
+
+
 def test_no_process_outlives_one_that_is_killed():
     script = """
         subprocess.Popen("trap '' TERM HUP; sleep infinity", shell=True, start_new_session=True)
