@@ -84,8 +84,10 @@ def kill_node(skip_idle: bool, kill_s: float) -> Measured:
 
 class QuietHour(ChaosRun):
     trouble: Counter[str]
+    messages: dict[str, int]
 
     async def play(self, schedule: faults.Schedule, end_s: float) -> None:
+        self.messages = {}
         before, self.trouble = await self.count(), Counter()
         for _ in range(looks := math.ceil(HOUR_S / LOOK_S)):
             await anyio.sleep(HOUR_S / looks)  # An Event is kept for an hour only.
@@ -95,7 +97,9 @@ class QuietHour(ChaosRun):
     async def count(self) -> Counter[str]:
         client, found = self.cluster.client, Counter[str]()
         for event in await client.items("events"):
-            found["failed probes"] += event.get("count", 1) * (event["reason"] == "Unhealthy")
+            if event["reason"] == "Unhealthy":
+                found["failed probes"] += event.get("count", 1)
+                self.messages[event["message"]] = event.get("count", 1)
         for pod in await client.items("pods"):
             found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
             log = await client.logs(pod["metadata"]["namespace"], pod["metadata"]["name"])
@@ -116,6 +120,8 @@ def run_quietly(seed: int) -> Counter[str]:
     run.trouble["failed requests"] += sum(traffic.failed for traffic in result.traffic.values())
     took_s = time.monotonic() - began_s
     print(f"an hour in {took_s:.0f} s", dict(run.trouble), *result.warnings, file=sys.stderr)
+    if +run.trouble:
+        print(run.messages, file=sys.stderr)
     return run.trouble
 
 
