@@ -94,4 +94,7 @@ def tick() -> None:
 
 @signals.task_prerun.connect
 def record_progress(**_: object) -> None:
-    Path("/tmp/last-task").write_text(str(int(time.time())))
+    # The probe must never read a file that is still empty.
+    written = Path(f"/tmp/task-{os.getpid()}")
+    written.write_text(str(int(time.time())))
+    written.replace("/tmp/last-task")
