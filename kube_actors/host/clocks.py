@@ -2,15 +2,13 @@
 
 import ctypes
 import os
-import sys
 import tempfile
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from importlib.machinery import BuiltinImporter
 from importlib.util import module_from_spec
 from typing import Any
-
-_IS_LINUX: bool = sys.platform == "linux"
 
 
 def _fresh_time_module() -> Any:
@@ -30,9 +28,9 @@ def real_time() -> float:
     """Return the true Unix time, as C libraries such as OpenSSL see it, to about a second.
 
     The time-machine library patches every clock function of the interpreter, so this asks the C
-    library, or reads the modification time of a new temporary file. Raises OSError.
+    library. Failing that, it reads the modification time of a new temporary file. Raises OSError.
     """
-    if _IS_LINUX:  # On skipped time, files are behind the clock.
+    with suppress(TypeError, AttributeError, OSError):  # Windows has no such handle.
         read_time = ctypes.CDLL(None).time
         read_time.restype = ctypes.c_long
         return float(read_time(None))
