@@ -1,4 +1,4 @@
-"""What the open descriptors of the traced processes mean for the clock.
+"""Finds the sockets and other descriptors of traced processes that must hold the clock.
 
 A connection that leads outside holds it, since that peer lives on the machine's clock. So do bytes
 that wait for a timer of the kernel, and requests in an io_uring.
@@ -48,7 +48,7 @@ class _Socket:
 
     @property
     def awaits_kernel(self) -> bool:
-        """Whether one of its timers in the kernel has to be followed."""
+        """Whether the socket has a TCP timer in the kernel that must be followed."""
         timers = self.connection
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 

@@ -31,7 +31,7 @@ for name, path in {list(zip(_PACKAGES, map(str, Path(__file__).parents), strict=
 
 
 class Status(NamedTuple):
-    """What skipped time has done so far.
+    """The totals of a session of skipped time: its jumps, and what held the clock.
 
     Attributes:
         skipped_s: The sum of all jumps.
@@ -86,7 +86,7 @@ class Session:
 
     @property
     def is_active(self) -> bool:
-        """Whether it has not been closed, and this is not a fork."""
+        """Whether the session is open and belongs to this process, not to its parent."""
         return self._pid == os.getpid() and self._channel.fileno() >= 0
 
     def tell(self, *request: object) -> None:

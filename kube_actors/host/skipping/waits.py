@@ -1,4 +1,4 @@
-"""What the system call of a sleeping thread waits for, until when, and what its timeout returns.
+"""Decodes a sleeping thread's system call into its deadline and the result of its timeout.
 
 The shared clock is never behind the machine's, so the timeout that a program gave the kernel is an
 upper bound. No argument has to be changed: the tracer only ends waits early.
