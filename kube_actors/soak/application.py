@@ -70,12 +70,14 @@ class Application:
             its endpoints.
         zones: The zone of each node, or "", by ``node/NAME``.
         leaders: The pods that hold a Lease.
+        specs: The spec of each Service, by name.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
     services: Mapping[str, tuple[str, ...]] = Factory(dict)
     zones: Mapping[str, str] = Factory(dict)
     leaders: tuple[str, ...] = ()
+    specs: Mapping[str, Object] = Factory(dict)
 
     @classmethod
     def of(cls, objects: Objects) -> "Application":
@@ -98,7 +100,13 @@ class Application:
         leases = (lease.get("spec", {}) for lease in objects.get("leases", ()))
         holders = {(lease.get("holderIdentity") or "").partition("_")[0] for lease in leases}
         leaders = [pod for pod in objects.get("pods", ()) if pod["metadata"]["name"] in holders]
-        return cls(workloads, services, dict(sorted(zones.items())), tuple(map(name_of, leaders)))
+        specs = {name_of(service): service["spec"] for service in objects.get("services", ())}
+        zones = dict(sorted(zones.items()))
+        return cls(workloads, services, zones, tuple(map(name_of, leaders)), specs)
+
+    def spec_of(self, subject: str) -> Object:
+        """Return the spec of a Service, or of a probe's Service; for a workload, an empty one."""
+        return self.specs.get(subject.partition(":")[0], {})
 
     @property
     def hosts(self) -> list[str]:

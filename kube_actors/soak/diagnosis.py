@@ -25,7 +25,7 @@ from kube_actors.soak.traffic import (
     seconds,
 )
 
-Kind = Literal["outage", "strategy", "stop", "start", "drain", "rollout", "errors"]
+Kind = Literal["outage", "strategy", "stop", "start", "drain", "rollout", "errors", "unmeasured"]
 _OUTAGE_MIN_S: Final = 1.05
 """A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
 _GRACEFUL: Final = ("rollout-restart", "drain")
@@ -213,6 +213,10 @@ class _Incident:
         is_graceful = self._hits and all(hit.fault.name in _GRACEFUL for hit in self._hits)
         containers = workload.template["spec"]["containers"]
         has_probe = any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
+        spec = self._result.application.spec_of(self._subject)
+        if spec.get("publishNotReadyAddresses") and reason in (STOPPED, NOT_LISTENING):
+            remedy = Remedy("give its clients a Service without publishNotReadyAddresses")
+            return "errors", f"{cause}: it publishes pods that are not ready", remedy
         # A server that closes its port at SIGTERM may go on running for a while.
         if is_graceful and (reason == STOPPED or (reason == NOT_LISTENING and has_probe)):
             cause += _assumption(workload, self._result.scripted)
@@ -232,9 +236,10 @@ def _assumption(workload: Workload, scripted: set[str]) -> str:
     containers = [
         found for found in workload.pods[0]["spec"]["containers"] if found["image"] in scripted
     ]
-    if any("preStop" in found.get("lifecycle", {}) for found in containers):
+    sleeps = [remedies.pre_stop_sleep_s(found) for found in containers]
+    if 0 in sleeps:
         return ", if its preStop hook does not wait"
-    return ", if it exits at SIGTERM" if containers else ""
+    return ", if it exits at SIGTERM" if None in sleeps else ""
 
 
 def _hits_every_replica(hit: Hit) -> bool:

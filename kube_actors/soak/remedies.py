@@ -5,6 +5,7 @@ from typing import Any, Final, NamedTuple
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.patches import strategic_merge_patch
+from kube_actors.node.runtimes import sleep_of
 from kube_actors.soak.application import ZONE, Workload, name_of
 
 _PRE_STOP_S: Final = 5
@@ -88,12 +89,28 @@ def spread(workload: Workload, *, zones: bool) -> Remedy:
     return Remedy(text, _patch_pods(workload, {"topologySpreadConstraints": [constraint]}))
 
 
+def pre_stop_sleep_s(container: Object) -> float | None:
+    """Return the seconds of the sleep with which a preStop hook begins; None without a hook."""
+    if (hook := container.get("lifecycle", {}).get("preStop")) is None:
+        return None
+    if "sleep" in hook:
+        return float(hook["sleep"]["seconds"])
+    return sleep_of(hook.get("exec", {}).get("command") or ())
+
+
 def sleep_before_stop(workload: Workload) -> Remedy:
     """Keep the pods serving until every proxy has dropped them."""
     spec = workload.template["spec"]
     hook = {"preStop": {"sleep": {"seconds": _PRE_STOP_S}}}
-    if any("preStop" in found.get("lifecycle", {}) for found in spec["containers"]):
+    sleeps = [pre_stop_sleep_s(found) for found in spec["containers"]]
+    if 0 in sleeps:
         return Remedy("begin its preStop hook with a sleep")
+    if sleep_s := min(filter(None, sleeps), default=0):
+        if spec["terminationGracePeriodSeconds"] < min(sleep_s, _PRE_STOP_S):
+            return Remedy("raise terminationGracePeriodSeconds above its preStop sleep")
+        if None in sleeps:
+            return Remedy("give each of its containers a preStop sleep")
+        return Remedy(f"lengthen its preStop sleep to {_PRE_STOP_S} s" * (sleep_s < _PRE_STOP_S))
     containers = [{"name": found["name"], "lifecycle": hook} for found in spec["containers"]]
     grace_s = spec["terminationGracePeriodSeconds"] + _PRE_STOP_S
     changes = {"containers": containers, "terminationGracePeriodSeconds": grace_s}

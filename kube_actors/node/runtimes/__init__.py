@@ -41,6 +41,7 @@ from kube_actors.node.runtimes.simulated import (
     Stage,
     runs_to_completion,
     simulated_usage,
+    sleep_of,
 )
 
 if TYPE_CHECKING:
@@ -98,4 +99,5 @@ __all__ = [
     "runs_to_completion",
     "User",
     "simulated_usage",
+    "sleep_of",
 ]
