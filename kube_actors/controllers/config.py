@@ -23,12 +23,10 @@ ACCOUNT_GROUPS = (
 The master's process asserts this identity, so no token or ServiceAccount object is needed.
 """
 
-NODE_MONITOR_GRACE_S = 40.0
+NODE_MONITOR_GRACE_S = 50.0
 """Seconds without a heartbeat before a node counts as dead: ``--node-monitor-grace-period``.
 
-This is the only definition of the value. kube-controller-manager used 40 s up to v1.31. Since v1.32
-it uses 50 s, longer than an HTTP/2 client takes to notice a dead connection
-(kubernetes/kubernetes#126287).
+It is longer than an HTTP/2 client takes to notice a dead connection (kubernetes/kubernetes#126287).
 """
 NODE_STARTUP_GRACE_S = 60.0
 """Seconds a new node has to send its first heartbeat: ``--node-startup-grace-period``."""

@@ -88,7 +88,7 @@ async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
             return "node-2" not in found and sum(found.values()) == 6
 
         noticed_s = await until(not_ready, 90)
-        assert 30 <= noticed_s <= 60
+        assert 40 <= noticed_s <= 60
         taints = (await cluster.client.get("nodes", "node-2"))["spec"]["taints"]
         await anyio.sleep(1)
         taints = (await cluster.client.get("nodes", "node-2"))["spec"]["taints"]

@@ -44,16 +44,16 @@ def ready(world, name):
 
 def test_a_node_that_is_heard_of_is_left_alone_until_its_grace_ends():
     world = World(node("a"))
-    assert world.decide(LIFECYCLE, "a") == (RequeueAfter(40.0),)
-    world.now_s += 39
+    assert world.decide(LIFECYCLE, "a") == (RequeueAfter(50.0),)
+    world.now_s += 49
     assert world.decide(LIFECYCLE, "a") == (RequeueAfter(1.0),)
 
 
 def test_a_renewed_lease_is_a_sign_of_life():
     world = World(node("a"))
-    world.now_s += 35
+    world.now_s += 45
     world.create(lease("a", world))
-    world.now_s += 35
+    world.now_s += 45
     assert world.decide(LIFECYCLE, "a") == (RequeueAfter(5.0),)
 
 
@@ -61,7 +61,7 @@ def test_a_silent_node_becomes_unknown_tainted_and_its_pods_not_ready():
     world = World(
         node("a"), node("b"), pod("p", node="a", ready=True), pod("q", node="b", ready=True)
     )
-    world.now_s += 30
+    world.now_s += 40
     world.create(lease("b", world))
     world.now_s += 11
     world.settle(LIFECYCLE, NODE_EVICTION)
@@ -80,7 +80,7 @@ def test_a_silent_node_becomes_unknown_tainted_and_its_pods_not_ready():
 
 def test_when_every_node_is_in_trouble_nobody_is_evicted():
     world = World(node("a"), node("b"))
-    world.now_s += 41
+    world.now_s += 51
     world.settle(LIFECYCLE, NODE_EVICTION)
     assert taints(world, "a") == [(UNREACHABLE, "NoSchedule")]
     assert taints(world, "b") == [(UNREACHABLE, "NoSchedule")]
@@ -133,7 +133,7 @@ def test_a_pod_that_became_ready_after_its_node_was_lost_is_believed():
 
 def test_a_pod_that_was_ready_in_the_second_of_the_loss_is_marked_once_that_is_over():
     world = World(node("a"), node("b"))
-    world.now_s += 41
+    world.now_s += 51
     ready_now = pod("p", node="a", ready=True)
     ready_now["status"]["conditions"][0]["lastTransitionTime"] = timestamp(world.now_s)
     world.create(ready_now)
