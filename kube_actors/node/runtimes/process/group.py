@@ -285,10 +285,12 @@ def group_members(pgid: int) -> list[int]:
     members = []
     for pid in _pids():
         try:
-            fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+            if os.getpgid(pid) != pgid:
+                continue
+            state = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2][:1]
         except OSError:
             continue
-        if fields[2] == str(pgid) and fields[0] not in "ZX":
+        if state not in b"ZX":
             members.append(pid)
     return members
 

@@ -41,10 +41,12 @@ def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
 
 
 def _processes() -> dict[int, _Process]:
-    found = {}
+    found, has_session = {}, os.getsid(0) != 0
     for entry in os.listdir("/proc"):
         if entry.isdigit():
             try:
+                if has_session and not os.getsid(int(entry)):
+                    continue  # The kernel's threads, which are most entries, have no session.
                 with open(f"/proc/{entry}/stat", "rb", buffering=0) as file:
                     text = file.read(4096)
             except OSError:
