@@ -8,7 +8,7 @@ import os
 import socket
 import struct
 from collections.abc import Collection, Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Final
 
 from kube_actors.host.skipping import tcp
@@ -26,7 +26,7 @@ _BACKLOG: Final = slice(11 * 9, 12 * 9 - 1)
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 
 
-def _network_of(opened: socket.socket) -> bytes:
+def _network_of(opened: socket.SocketType) -> bytes:
     """Identify a socket's network namespace. Before Linux 5.14 all look like the machine's."""
     try:
         return opened.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8)
@@ -42,6 +42,7 @@ class _Socket:
         self.holders: set[int] = set()
         self.connection: tcp.Connection | None = None
         self.is_settled = False
+        self.kind = (-1, -1, -1)
         self.port, self.network = 0, b""
         self.peer: tuple[str, int] | None = None
         self.is_peer_local = False
@@ -100,7 +101,7 @@ class Descriptors:
         self._is_cut, self._is_stale = self._is_cut if is_cut is None else is_cut, True
         for name, known in self._sockets.items():
             if known.connection:
-                with suppress(OSError), self._open(name, known) as opened:
+                with suppress(OSError), closing(self._open(name, known)) as opened:
                     known.connection.links_changed(opened, now_ns)
 
     def hold(self, processes: Iterable[Process], now_ns: int) -> str:
@@ -181,18 +182,20 @@ class Descriptors:
             other = next(iter(known.holders))
             known.process, known.descriptor = self._processes[other], self._held[other][name]
 
-    def _open(self, name: str, known: _Socket) -> socket.socket:
+    def _open(self, name: str, known: _Socket) -> socket.SocketType:
         borrowed = known.process.borrow(known.descriptor)
         if f"socket:[{os.fstat(borrowed).st_ino}]" != name:
             os.close(borrowed)
             raise FileNotFoundError("the socket is closed")
-        return socket.socket(fileno=borrowed)
+        opened = socket.SocketType(*known.kind, borrowed)  # Its subclass is slow to create.
+        known.kind = (opened.family, opened.type, opened.proto)
+        return opened
 
     def _read(self, name: str, known: _Socket, now_ns: int) -> bool:
         """Return False if the socket has been closed."""
         before = known.standing()
         try:
-            with self._open(name, known) as opened:
+            with closing(self._open(name, known)) as opened:
                 if known.connection:
                     self._read_internet(known, opened, now_ns)
                 elif opened.family == socket.AF_UNIX:
@@ -207,13 +210,13 @@ class Descriptors:
         self._is_stale |= known.standing() != before
         return True
 
-    def _read_unix(self, name: str, known: _Socket, opened: socket.socket) -> None:
+    def _read_unix(self, name: str, known: _Socket, opened: socket.SocketType) -> None:
         pid = struct.unpack("<i8x", opened.getsockopt(socket.SOL_SOCKET, _SO_PEERCRED, 12))[0]
         if pid and pid not in self._traced and name not in self._foreign:
             known.peer = ("a Unix socket", 0)
         known.is_settled = pid != 0 or opened.type == socket.SOCK_DGRAM
 
-    def _read_internet(self, known: _Socket, opened: socket.socket, now_ns: int) -> None:
+    def _read_internet(self, known: _Socket, opened: socket.SocketType, now_ns: int) -> None:
         state = tcp.ESTABLISHED
         if known.connection or opened.type == socket.SOCK_STREAM:
             known.connection = known.connection or tcp.Connection(tcp.Info.of(opened), now_ns)

@@ -73,11 +73,12 @@ class Process:
         self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
 
-    def shift_clocks(self) -> None:
+    def shift_clocks(self, parent: "Process | None" = None) -> None:
         """Put it on the shared clock, at its birth or after ``exec``, which keeps its skew."""
         kept, self._pending = self._pending or self.adjustment, None
         self._release_memory()
-        self.clocks, self.is_shifted = ShiftedClocks(self.pid), True
+        inherited = parent.clocks if parent and parent.is_shifted else None
+        self.clocks, self.is_shifted = ShiftedClocks(self.pid, inherited), True
         self.shares_memory = False
         self.clocks.skip_to(self.shared.skipped_ns)
         if any(kept):

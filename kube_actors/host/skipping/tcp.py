@@ -38,7 +38,7 @@ class Info(NamedTuple):
     window: int
 
     @classmethod
-    def of(cls, connection: socket.socket) -> "Info":
+    def of(cls, connection: socket.SocketType) -> "Info":
         """Read it from the kernel."""
         return cls(*_INFO.unpack(connection.getsockopt(_TCP, _INFO_OPTION, _INFO.size)))
 
@@ -81,7 +81,7 @@ class Connection:
         self._sent_before = self._arrived_ns = 0
         self._replaced: dict[int, int] = {}
 
-    def links_changed(self, connection: socket.socket, now_ns: int) -> None:
+    def links_changed(self, connection: socket.SocketType, now_ns: int) -> None:
         """Expect a retransmission or a keepalive probe: it may be the one that gets through."""
         self._sent_before = self.info.sent
         if self.info.is_stalled:
@@ -93,7 +93,7 @@ class Connection:
             self._probe_ns = now_ns + idle_ns - (now_ns - self._heard_ns) % idle_ns
         self.due_ns = min(self.due_ns, self._retry_ns, self._probe_ns)
 
-    def update(self, connection: socket.socket, now_ns: int, *, is_cut: bool) -> None:
+    def update(self, connection: socket.SocketType, now_ns: int, *, is_cut: bool) -> None:
         """Read the socket. ``is_cut`` says that some link drops all its packets."""
         before, info = self.info, Info.of(connection)
         self.info = info
@@ -110,7 +110,7 @@ class Connection:
             self._follow_probes(connection, now_ns)
         self.holds |= now_ns < self._arrived_ns
 
-    def _follow_retries(self, connection: socket.socket, now_ns: int, *, is_cut: bool) -> None:
+    def _follow_retries(self, connection: socket.SocketType, now_ns: int, *, is_cut: bool) -> None:
         info = self.info
         if self._stalled_ns == NEVER:
             self._stalled_ns = now_ns
@@ -127,7 +127,7 @@ class Connection:
         self.holds = due_ns <= now_ns or (is_awaited and not info.has_retried)
         self.due_ns = NEVER if self.holds else due_ns
 
-    def _follow_probes(self, connection: socket.socket, now_ns: int) -> None:
+    def _follow_probes(self, connection: socket.SocketType, now_ns: int) -> None:
         if _KEEPIDLE in self._replaced and self.info.sent != self._sent_before:
             self._restore(connection, _KEEPIDLE)
             self._probe_ns += connection.getsockopt(_TCP, _KEEPINTVL) * SECOND
@@ -141,18 +141,18 @@ class Connection:
             self._replace(connection, _KEEPIDLE)
         self.due_ns = NEVER if self.holds else self._probe_ns
 
-    def _user_timeout_ns(self, connection: socket.socket) -> int:
+    def _user_timeout_ns(self, connection: socket.SocketType) -> int:
         if _USER_TIMEOUT in self._replaced:
             return self._replaced[_USER_TIMEOUT] * 10**6
         return connection.getsockopt(_TCP, _USER_TIMEOUT) * 10**6
 
-    def _replace(self, connection: socket.socket, option: int) -> None:
+    def _replace(self, connection: socket.SocketType, option: int) -> None:
         """Give a timeout its lowest value, so that the kernel acts at its next chance."""
         if option not in self._replaced:
             self._replaced[option] = connection.getsockopt(_TCP, option)
             connection.setsockopt(_TCP, option, 1)
 
-    def _restore(self, connection: socket.socket, *options: int) -> None:
+    def _restore(self, connection: socket.SocketType, *options: int) -> None:
         for option in options:
             if option in self._replaced:
                 connection.setsockopt(_TCP, option, self._replaced.pop(option))

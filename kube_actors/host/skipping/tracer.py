@@ -54,17 +54,18 @@ class Tracer:
         self._tree.root.shift_clocks()
         self._channel.send(b'""')
         moved_ns = before_ns = time.monotonic_ns()
-        is_signalled = True
+        waker: int | None = signal.SIGIO
         while not self._is_over:
-            if is_signalled:
+            if waker == signal.SIGIO:
                 self._serve()
-                self._tree.handle_events()
-            hold = self._round()
+            has_resumed = waker is not None and self._tree.handle_events()
+            hold = WORKS if self._still_works(has_resumed=has_resumed) else self._round()
             now_ns = time.monotonic_ns()
             self._held_ns[hold] += now_ns - before_ns
             before_ns, moved_ns = now_ns, moved_ns if hold else now_ns
             pause_ns = min(max((now_ns - moved_ns) // 8, _PAUSE_MIN_NS), _PAUSE_MAX_NS)
-            is_signalled = signal.sigtimedwait(_WAKERS, pause_ns / SECOND) is not None
+            woken = signal.sigtimedwait(_WAKERS, pause_ns / SECOND)
+            waker = woken.si_signo if woken else None
 
     def finish(self) -> None:
         """End the descendants, and give the root the machine's clock again."""
@@ -87,11 +88,18 @@ class Tracer:
             time.sleep(0.0005)
         return False
 
+    def _still_works(self, *, has_resumed: bool) -> bool:
+        """Check cheaply that reading all threads would be in vain, unless that is due."""
+        if time.monotonic_ns() >= self._read_ns + _READ_ALL_NS:
+            return False
+        while self._working and not has_resumed:
+            if self._working[-1].read().hold == WORKS:
+                return True
+            self._working.pop()
+        return has_resumed
+
     def _round(self) -> str:
         """Jump if all wait, and end the waits that are due. Return what held the clock, or ""."""
-        is_recent = time.monotonic_ns() < self._read_ns + _READ_ALL_NS
-        if is_recent and any(thread.read().hold == WORKS for thread in self._working):
-            return WORKS
         hold = self._read_threads()
         timed = [
             thread

@@ -132,8 +132,8 @@ class Tree:
         self.threads[pid] = {}
         self._traced.add(pid)
         thread = self._add_thread(process, pid)
-        process.shift_clocks()
         parent = int(field(status, b"PPid"))
+        process.shift_clocks(self.processes.get(parent))
         process.shares_memory = ptrace.libc.syscall(_KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
         if parent == self.root.pid:
             seccomp.install_filter(pid, process.clocks)

@@ -11,6 +11,7 @@ import os
 import struct
 import sys
 import time
+from contextlib import suppress
 from functools import cache
 from typing import Final, NamedTuple
 
@@ -147,29 +148,47 @@ class ShiftedClocks:
 
     Its forks inherit the clocks of that moment, and ``exec`` resets them. Raises OSError.
 
+    Args:
+        pid: The process.
+        parent: The clocks that it has probably inherited, which saves searching its memory map.
+
     Attributes:
         adjustment: The skew and drift of the process.
         syscall_at: The address of a ``syscall`` instruction in the process.
     """
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, pid: int, parent: "ShiftedClocks | None" = None) -> None:
         self._memory = os.open(f"/proc/{pid}/mem", os.O_RDWR)
         try:
-            layout, self._start = _layout(), _mapping(pid).start
-            if self.read(self._start, 64) != layout.image[:64]:
-                raise OSError("the process is not a 64-bit one")
-            self._stub = self._start + layout.stub
-            if not (found := self.read(self._stub, _SIZE)).startswith(_STUB):
-                self.write(self._stub, found := _STUB.ljust(_SIZE, b"\0"))
-            for name, entry in layout.functions.items():
-                distance = layout.stub + _FUNCTIONS[name] - entry - _JUMP.size
-                self.write(self._start + entry, _JUMP.pack(_JMP, distance))
+            found = (parent and self._inherit(parent)) or self._install(pid)
         except OSError:
             self.close()
             raise
         self._selected = found[_SELECTOR]
         self.adjustment = Adjustment(*_ADJUSTMENT.unpack_from(found, _ADJUSTMENTS + self._selected))
         self.syscall_at = self._stub + _SYSCALL
+
+    def _inherit(self, parent: "ShiftedClocks") -> bytes:
+        """Return the stub and its data if they are where the parent has them, or else nothing."""
+        self._start: int = parent._start
+        self._stub: int = parent._stub
+        with suppress(OSError):
+            if (found := self.read(self._stub, _SIZE)).startswith(_STUB):
+                return found
+        return b""
+
+    def _install(self, pid: int) -> bytes:
+        """Make the vDSO's functions jump to the stub, and return the stub and its data."""
+        layout, self._start = _layout(), _mapping(pid).start
+        if self.read(self._start, 64) != layout.image[:64]:
+            raise OSError("the process is not a 64-bit one")
+        self._stub = self._start + layout.stub
+        if not (found := self.read(self._stub, _SIZE)).startswith(_STUB):
+            self.write(self._stub, found := _STUB.ljust(_SIZE, b"\0"))
+        for name, entry in layout.functions.items():
+            distance = layout.stub + _FUNCTIONS[name] - entry - _JUMP.size
+            self.write(self._start + entry, _JUMP.pack(_JMP, distance))
+        return found
 
     def skip_to(self, skipped_ns: int) -> None:
         """Put all clocks this far ahead of the machine's. No thread of the process may run."""
