@@ -165,5 +165,6 @@ class _Proxy:
 
     async def _rebind(self, frontends: Frontends) -> None:
         while True:
+            await frontends.wait_for_failure()
             await anyio.sleep(self._config.rebind_s)
             frontends.retry_failed()

@@ -62,6 +62,7 @@ class Frontends:
         self._routes: dict[Frontend, Route] = {}
         self._scopes: dict[Frontend, anyio.CancelScope] = {}
         self._failed: dict[Frontend, None] = {}
+        self._failure = anyio.Event()
 
     @property
     def bound(self) -> tuple[Frontend, ...]:
@@ -83,6 +84,12 @@ class Frontends:
                 scope = self._scopes[frontend] = anyio.CancelScope()
                 self._tasks.start_soon(self._run, frontend, scope)
 
+    async def wait_for_failure(self) -> None:
+        """Return once a frontend has failed to bind, and has not been retried since."""
+        while not self._failed:
+            self._failure = anyio.Event()
+            await self._failure.wait()
+
     def retry_failed(self) -> None:
         """Retry the frontends that failed to bind, e.g. because the port was in use."""
         for frontend in list(self._failed):
@@ -100,6 +107,7 @@ class Frontends:
             current = self._scopes.get(frontend) is scope
             if error is not None and known is not None and current:
                 self._failed[frontend] = None
+                self._failure.set()
                 self._refused(frontend, known, error)
 
         if frontend.protocol == "SCTP":

@@ -190,7 +190,8 @@ class StreamReader:
         self.heard_s = self._port.time()
         self._request_frame = EMPTY
         self._reported_unknown = False
-        self._wait_queue.wake_all()
+        if self._flow.items or self._flow.is_complete:
+            self._wait_queue.wake_all()
         if self._flow.is_complete and self._port.network.lossy:
             # The writer waits to hear that it may forget the stream.
             self._send(CANCEL)
