@@ -23,7 +23,7 @@ from kube_actors.faults import (
     UnknownTarget,
     UnsupportedFault,
 )
-from kube_actors.host import skipped_time, skipping_status
+from kube_actors.host import is_skipping, skipped_time, skipping_status
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
 from kube_actors.simulation import minimize
@@ -50,6 +50,10 @@ from kube_actors.soak.result import Hit, Holdup, Result
 from kube_actors.soak.writer import Unchecked, Writer
 
 _PERIOD_S: Final = 1.0
+_KERNEL_TIMERS: Final = (
+    "TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an outage may "
+    "depend on one, measure it again with --real-time"
+)
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
 _RATE: Final = 10.0
@@ -165,6 +169,8 @@ class ChaosRun(ClusterRun[Result]):
         with skipped_time(self._result.warnings.append):
             super().drive(main)
             self._result.warnings += skipping_status().notes
+            if is_skipping() and self.injections:
+                self._result.warnings.append(_KERNEL_TIMERS)
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until they are ready."""
@@ -402,6 +408,7 @@ class ChaosRun(ClusterRun[Result]):
     async def _write_canary(self) -> None:
         """Time a write each second; each tenth second while no fault has hit the control plane."""
         series = self._result.requests["API"] = []
+        first_s = anyio.current_time()
         while True:
             began_s, succeeded = self.now_s, False
             canary = {**_CANARY, "data": {"time": f"{began_s:.3f}"}}
@@ -410,7 +417,9 @@ class ChaosRun(ClusterRun[Result]):
                 succeeded = True
             series.append((began_s, self.now_s - began_s, succeeded))
             for _ in range(10 if succeeded else 1):
-                await anyio.sleep(_PERIOD_S)
+                # On skipped time, stay in step with the load, so that one jump serves both.
+                late_s = (anyio.current_time() - first_s) % _PERIOD_S * self._plan.skip_idle
+                await anyio.sleep(_PERIOD_S - late_s)
                 hit = (name for found in self.injections.values() for name in found.handle.targets)
                 if not all(name.startswith(_APPLICATION_TARGETS) for name in hit):
                     break

@@ -64,4 +64,5 @@ def test_the_fixed_version_passes_under_all_three_faults():
     result, output = chaos_run("images-fixed.yaml", FAULTS)
     assert result["passed"], output
     assert "acknowledged writes" in result["checked"]
+    assert "TIME_WAIT, conntrack and ARP entries expire on the machine's clock" in output
     assert result["injected"] == {"container-exit": 2, "pause": 1}
