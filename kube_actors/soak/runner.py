@@ -27,7 +27,7 @@ from kube_actors.host import is_skipping, skipped_time, skipping_status
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
 from kube_actors.simulation import minimize
-from kube_actors.simulation.runner import ClusterRun, settle
+from kube_actors.simulation.runner import ClusterRun, CoalescingLoop, settle
 from kube_actors.soak import application, real_pods
 from kube_actors.soak.application import READY, WORKLOAD_PLURALS, Application, Objects
 from kube_actors.soak.checks import (
@@ -167,7 +167,10 @@ class ChaosRun(ClusterRun[Result]):
             super().drive(main)
             return
         with skipped_time(self._result.warnings.append):
-            super().drive(main)
+            if is_skipping() and self.backend == "asyncio":
+                anyio.run(main, backend_options={"loop_factory": CoalescingLoop})
+            else:
+                super().drive(main)
             self._result.warnings += skipping_status().notes
             if is_skipping() and self.injections:
                 self._result.warnings.append(_KERNEL_TIMERS)

@@ -6,6 +6,7 @@ start that they share, where the platform allows it.
 """
 
 from kube_actors.simulation.runner.cluster_run import ClusterRun, Injection, settle
+from kube_actors.simulation.runner.coalescing import CoalescingLoop
 from kube_actors.simulation.runner.forks import Forks, can_fork
 
-__all__ = ["ClusterRun", "Forks", "Injection", "can_fork", "settle"]
+__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "Injection", "can_fork", "settle"]
