@@ -25,7 +25,7 @@ from kube_actors.actor.faulty_network import FaultyNetwork
 from kube_actors.actor.link_rules import Fault as LinkQuality
 from kube_actors.actor.loop import Clock, WaitQueue
 from kube_actors.actor.memory_network import MemoryNetwork
-from kube_actors.actor.message import Blob, message, register, tag_of
+from kube_actors.actor.message import Blob, known_tags, message, register, tag_of
 from kube_actors.actor.messaging import (
     Delivery,
     Frame,
@@ -121,5 +121,6 @@ __all__ = [
     "register",
     "format_field",
     "serve_metrics",
+    "known_tags",
     "tag_of",
 ]

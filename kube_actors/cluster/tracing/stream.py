@@ -1,23 +1,20 @@
 """``MessageStream``: a bounded, filtered buffer of the messages that actors send."""
 
+import logging
 import weakref
 from collections import deque
 from collections.abc import Sequence
-from fnmatch import fnmatchcase
 from typing import Final, Self
 
 import anyio
 
-from kube_actors.actor import ActorSystem
+from kube_actors.actor import ActorSystem, known_tags
 from kube_actors.actor.messaging import KINDS, Envelope
+from kube_actors.cluster.tracing.filters import is_machine, matches, unmatched
 from kube_actors.cluster.tracing.observed import ActorMessage
 
 BUFFER_BYTES_MAX: Final = 64 << 20
-
-
-def matches(name: str, patterns: Sequence[str]) -> bool:
-    """Check whether a name, or a prefix of it before a slash, matches one of the globs."""
-    return any(fnmatchcase(name, each) or fnmatchcase(name, f"{each}/*") for each in patterns)
+_log = logging.getLogger(__name__)
 
 
 def _patterns(given: str | Sequence[str]) -> tuple[str, ...]:
@@ -29,6 +26,7 @@ class MessageStream:
 
     It never slows the actors. When its buffer is full the oldest message is dropped, and counted in
     ``missed``. It ends with its ``async with`` block, with ``close``, or with the actor system.
+    A filter that matches no actor or type of message is logged as a warning.
     """
 
     def __init__(
@@ -47,6 +45,12 @@ class MessageStream:
         self.buffered: deque[ActorMessage] = deque()
         """The unread messages, oldest first."""
         self._filters = tuple(map(_patterns, (actor, source, target, type)))
+        actors = [name for name in system.ports if not is_machine(name)]
+        for option, patterns in zip(
+            ("actor", "source", "target", "type"), self._filters, strict=True
+        ):
+            for text in unmatched(option, patterns, known_tags() if option == "type" else actors):
+                _log.warning("cluster.messages: %s", text)
         self._now, self._size_max, self._bytes = system.clock.now, buffer, 0
         self._arrived = system.library.parking()
         # The system holds this stream weakly, so that `async for` needs no `async with`.
