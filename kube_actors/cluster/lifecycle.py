@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 import anyio
 
+from kube_actors._base.exit_hook import BEFORE_FAILED_EXIT
 from kube_actors.actor.loop import running_library, unwrap_single
 from kube_actors.cluster.host_loop import HostLoop
 
@@ -71,9 +72,15 @@ class Lifecycle:
             self._loop.check()
             self._block.check_task()
         try:
-            return await self._block.__aexit__(kind, error, traceback)
+            if error is not None and (inspect := BEFORE_FAILED_EXIT.get()):
+                with anyio.CancelScope(shield=True):
+                    await inspect(self, error)
         finally:
-            self._block = None
+            try:
+                is_handled = await self._block.__aexit__(kind, error, traceback)
+            finally:
+                self._block = None
+        return is_handled
 
     async def start(self) -> Self:
         """Start without ``async with`` and return self. Any task of this event loop may ``stop``

@@ -199,8 +199,11 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None
         return
     from kube_actors.testing.virtual_time import call
 
+    def report(text: str) -> None:
+        PluginState.of(pyfuncitem.config).async_report = text
+
     test = pyfuncitem.obj
-    pyfuncitem.obj = lambda **fixtures: call(pyfuncitem, test, **fixtures)
+    pyfuncitem.obj = lambda **fixtures: call(pyfuncitem, test, report, **fixtures)
     yield
     pyfuncitem.obj = test
 

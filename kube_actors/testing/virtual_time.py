@@ -42,9 +42,29 @@ def _listed(value: Any) -> list[Any]:
     return list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
 
 
-def call(item: pytest.Function, test: Callable[..., Any], /, **fixtures: Any) -> Any:
-    """Run an async test function in a new event loop with a simulated clock (virtual time)."""
+def call(
+    item: pytest.Function,
+    test: Callable[..., Any],
+    report: Callable[[str], None],
+    /,
+    **fixtures: Any,
+) -> Any:
+    """Run an async test function in a new event loop with a simulated clock (virtual time).
+
+    ``report`` gets the events and logs of each cluster whose block an exception leaves.
+    """
+    from kube_actors._base.exit_hook import BEFORE_FAILED_EXIT
+    from kube_actors.cluster import Cluster
     from kube_actors.simulation import run
+    from kube_actors.testing.failure_report import describe_failures
+
+    async def describe(cluster: object, error: BaseException) -> None:
+        if isinstance(cluster, Cluster) and isinstance(error, Exception | pytest.fail.Exception):
+            report(await describe_failures(cluster.client))
+
+    async def main() -> Any:
+        BEFORE_FAILED_EXIT.set(describe)
+        return await test(**fixtures)
 
     # pytest-asyncio and pytest-trio may have wrapped it already.
     test = inspect.unwrap(test, stop=inspect.iscoroutinefunction)
@@ -62,4 +82,4 @@ def call(item: pytest.Function, test: Callable[..., Any], /, **fixtures: Any) ->
     name = inherited if isinstance(inherited, str) else inherited[0]
     marker = item.get_closest_marker("virtual_time")
     check = bool(marker and marker.kwargs.get("check"))
-    return run(lambda: test(**fixtures), virtual_time=True, seed=seed, backend=name, check=check)
+    return run(main, virtual_time=True, seed=seed, backend=name, check=check)

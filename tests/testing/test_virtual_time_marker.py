@@ -8,7 +8,7 @@ import pytest
 import sniffio
 
 from kube_actors import Cluster
-from kube_actors.testing.virtual_time import call, parametrize
+from kube_actors.testing.virtual_time import PARAMETER, call, parametrize
 
 
 @pytest.mark.virtual_time(seeds=[3, 5], backend=["asyncio", "trio"])
@@ -37,4 +37,21 @@ def test_a_wrong_marker_is_an_error(options: dict[str, Any]) -> None:
 
 def test_a_plain_function_is_rejected(request: pytest.FixtureRequest) -> None:
     with pytest.raises(pytest.fail.Exception, match="async def"):
-        call(request.node, lambda: None)
+        call(request.node, lambda: None, print)
+
+
+def test_a_failure_reports_the_events_and_logs_of_its_cluster() -> None:
+    pod = """{apiVersion: v1, kind: Pod, spec: {containers: [{name: c, image: c}]},
+      metadata: {name: bad, annotations: {simulate.kube-actors.dev/pull-failure: "true"}}}"""
+
+    async def fails() -> None:
+        async with Cluster(masters=1, nodes=1) as cluster:
+            await cluster.client.apply(pod)
+            await cluster.wait_for("pod/bad", "Ready", timeout_s=5)
+
+    callspec, reports = SimpleNamespace(params={PARAMETER: ("asyncio", 0)}), list[str]()
+    item: Any = SimpleNamespace(fixturenames=[], callspec=callspec, get_closest_marker={}.get)
+    with pytest.raises(TimeoutError):
+        call(item, fails, reports.append)
+    assert "Warning events:" in reports[0]
+    assert "Pod default/bad: container c is waiting" in reports[0]
