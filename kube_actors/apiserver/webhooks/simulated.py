@@ -4,13 +4,12 @@
 ``webhook-message`` is the reason given, and ``webhook-s`` is how long the call takes.
 """
 
-import math
 from collections.abc import Mapping
 
 import anyio
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import SIMULATE_PREFIX, quote
+from kube_actors.api import SIMULATE_PREFIX, annotation_seconds, quote
 from kube_actors.apiserver.webhooks.failures import WebhookFailed
 
 _OUTCOME = f"{SIMULATE_PREFIX}webhook"
@@ -53,13 +52,10 @@ class WebhookScript:
         if outcome not in _OUTCOMES:
             remark = f"; {_OUTCOME} must be allow, deny or fail, not {quote(outcome[:40])}"
             outcome = "allow"
-        try:
-            delay_s = float(annotations.get(f"{_OUTCOME}-s", 0))
-        except ValueError:
-            delay_s = 0.0
+        delay_s = annotation_seconds(annotations.get(f"{_OUTCOME}-s", "0")) or 0.0
         usual = "simulated denial" if outcome == "deny" else "simulated failure"
         message = annotations.get(f"{_OUTCOME}-message") or usual
-        return cls(outcome, message, 0.0 if math.isnan(delay_s) else delay_s, remark)
+        return cls(outcome, message, delay_s, remark)
 
     async def play(self, timeout_s: float) -> bool:
         """Sleep for the scripted delay, then return whether the request is allowed.

@@ -6,6 +6,7 @@ it is given: same seed, same history.
 """
 
 import hashlib
+import logging
 import random
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -15,6 +16,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors._base.frozen import define
+from kube_actors.api import annotation_problem
 from kube_actors.node.images import split_name
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -46,6 +48,8 @@ from kube_actors.node.runtimes.simulated.script import (
 )
 from kube_actors.node.runtimes.simulated.session import SimulatedSession, scripted
 from kube_actors.node.timers import Timers
+
+_log = logging.getLogger(__name__)
 
 _INF = float("inf")
 KILLED = 137
@@ -207,6 +211,8 @@ class SimulatedRuntime:
             config.pod_uid, config.namespace, config.name, config.ip, SandboxState.STARTING, now
         )
         annotations = tuple(a for a in config.annotations if "simulate." in a[0])
+        for problem in filter(None, (annotation_problem("Pod", *pair) for pair in annotations)):
+            _log.warning("pod %s/%s: %s", config.namespace, config.name, problem)
         pod = self._pods[config.pod_uid] = _Pod(status, annotations, [])
 
         def ready(_: float) -> None:

@@ -16,7 +16,7 @@ from typing import Any
 from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import SIMULATE_PREFIX
+from kube_actors.api import SIMULATE_PREFIX, annotation_seconds
 
 ANNOTATION_PREFIX = SIMULATE_PREFIX
 
@@ -90,11 +90,8 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
         if name == "exec-output":
             script = evolve(script, exec_output=text)
             continue
-        try:
-            value = float(text)
-        except ValueError:
-            continue
-        if math.isnan(value) or (math.isinf(value) and name.endswith("code")):
+        value = annotation_seconds(text)
+        if value is None or (name.endswith("code") and (math.isinf(value) or text[-1].isalpha())):
             continue
         if name in _STAGES:
             stage: Stage = getattr(script, _STAGES[name]) or Stage()
