@@ -1,14 +1,15 @@
 """The options and the closing output that ``sim``, ``chaos run``, ``test`` and ``lab`` share."""
 
 import time
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import nullcontext
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.cli.interrupts import sigterm_as_interrupt
 from kube_actors.cli.output import all_to_stderr, echo, echo_json
 from kube_actors.cli.parameters import JOBS, SEED, Duration
 from kube_actors.cli.progress import UNBOUNDED
@@ -44,6 +45,7 @@ class CampaignOptions:
         seeds_given: Whether ``--seed``, ``--runs`` or ``--seeds`` was given.
         jobs: None if the command's default applies.
         result: With ``--json``, what ``finish`` left to be printed when the command ends.
+        interrupted: True after Ctrl-C or SIGTERM. The command then ends with the code 130.
     """
 
     def __init__(self, given: dict[str, Any], runs: int, bare_is_count: bool) -> None:
@@ -61,10 +63,38 @@ class CampaignOptions:
         self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
         self._began_s = time.monotonic()
         self.result: dict[str, Any] | None = None
+        self.interrupted = self._is_finished = False
 
     def expired(self) -> bool:
-        """Return whether ``--time`` has passed."""
-        return self.time_s is not None and time.monotonic() - self._began_s >= self.time_s
+        """Return whether ``--time`` has passed, or the campaign was interrupted."""
+        is_late = self.time_s is not None and time.monotonic() - self._began_s >= self.time_s
+        return is_late or self.interrupted
+
+    def interrupt(self) -> None:
+        """Note that the user has asked for the campaign to stop."""
+        self.interrupted = True
+
+    @contextmanager
+    def until_interrupt(self) -> Iterator[None]:
+        """End the block at Ctrl-C or SIGTERM, so that the command can go on to its findings."""
+        try:
+            yield
+        except* KeyboardInterrupt:
+            self.interrupt()
+
+    def end_interrupted(self) -> None:
+        """Raise Abort if it was interrupted. If no run had ended, the report and JSON say that."""
+        if not self.interrupted:
+            return
+        if not self._is_finished:
+            from kube_actors.simulation import Evidence
+            from kube_actors.simulation.report import Report, junit
+
+            if self.report:
+                title, text = click.get_current_context().command_path, "stopped without a result"
+                Report(title, text, False).write(self.report, [junit.Case("all runs", text)])
+            self.finish(Evidence(), (), passed=False, runs=0)
+        raise click.Abort
 
     def finish(
         self,
@@ -77,10 +107,11 @@ class CampaignOptions:
     ) -> None:
         """Print the evidence and, with ``--json``, the result; ``more`` adds fields to that."""
         echo(*evidence.lines())
+        self._is_finished, passed = True, passed and not self.interrupted
         if self.json:
             found = [finding.to_data() for finding in findings]
             result = {"passed": passed, "runs": runs, "findings": found, **evidence.to_data()}
-            self.result = result | more
+            self.result = result | {"interrupted": self.interrupted} | more
 
 
 def campaign_options(
@@ -106,8 +137,15 @@ def campaign_options(
             if campaign.report:
                 _make_directory(campaign.report)
             try:
-                with all_to_stderr() if campaign.json else nullcontext():
-                    command(campaign=campaign, **given)
+                with (
+                    all_to_stderr() if campaign.json else nullcontext(),
+                    sigterm_as_interrupt(campaign.interrupt),
+                ):
+                    try:
+                        with campaign.until_interrupt():
+                            command(campaign=campaign, **given)
+                    finally:  # An interrupt can also end a child, and so surface as another error.
+                        campaign.end_interrupted()
             finally:  # A command ends by raising its exit code.
                 if campaign.result is not None:
                     echo_json(campaign.result)

@@ -38,6 +38,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         {"type": click.Choice(["loopback", "namespaces"])},
     ),
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
+    "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
     "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
     "--rate": ("Requests a second to each Service [default: 10; real time: 1].", {"type": Limit()}),
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
@@ -119,6 +120,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         rate=options["rate"],
         requests=options["requests"] and soak.read_requests(options["requests"], namespace),
         model=options["model"] or "",
+        excluded=options["exclude"],
     )
     return choose_pods(plan, options)
 
@@ -164,6 +166,8 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     options["chosen_flags"] = choice.flags
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
     echo(*pod_programs.explain_choice(usages, choice, runtimes, **paths), err=True)
+    unused = [] if need else pod_programs.unused_entries(usages, images)
+    echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
     cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
     plan = evolve(plan, cluster=cluster | {"images": images})
     return pod_programs.apply_choice(plan, usages, choice, runtimes)

@@ -7,6 +7,7 @@ import textwrap
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
 from itertools import zip_longest
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -29,6 +30,13 @@ if TYPE_CHECKING:
 
 _LOG_COLUMNS = 180
 _COLUMN_MIN = 12
+_PLAIN_NAMES = {"-", "base", "chart", "deploy", "helm", "k8s", "kubernetes", "manifests"}
+
+
+class SetUpError(click.ClickException):
+    """Trouble with the machine, which says nothing about the application."""
+
+    exit_code = 2
 
 
 @click.command("run", context_settings={"show_default": True})
@@ -56,26 +64,25 @@ _COLUMN_MIN = 12
 def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     """Run manifests under load and faults, and say what each Service suffers, and why.
 
-    Exit codes: 0 passed, 1 failed, 2 invalid input, 130 interrupted.
+    Exit codes: 0 passed, 1 failed, 2 invalid input or set-up error, 130 interrupted.
     """
     from attrs import evolve
 
-    from kube_actors import soak
     from kube_actors.api import StatusError, UnknownKind
 
     test = _Test(campaign, options)
     try:
-        test.run(evolve(read_plan(options, campaign.faults), repeats=options["repeats"]))
+        plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
+        with campaign.until_interrupt():
+            test.run(plan)
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
     except ChildProcessError as error:
-        raise click.ClickException(str(error)) from None
+        raise SetUpError(str(error)) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
         raise click.UsageError(str(error)) from None
     finally:
-        if campaign.report and test.results:
-            page = soak.write_report(test.results, test.replays, campaign.report, test.rows)
-            echo(f"report: {page}")
+        test.write_report()
     sys.exit(0 if test.conclude() else 1)
 
 
@@ -87,6 +94,7 @@ class _Test:
         self.results: list[Result] = []
         self.replays: dict[str, str] = {}
         self.rows: list[Row] | None = None
+        self._is_complete = self._is_cut = False
 
     def run(self, plan: "Plan") -> None:
         try:
@@ -122,9 +130,12 @@ class _Test:
             self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
         if not any(result.violation for result in self.results):
             soak.require_checked(plan.limits, self.results)
+        if not is_broken:
+            self.results[0].warnings += soak.unused_faults(plan.faults, self.results)
         self.rows = soak.worst_rows(self.results)
+        self._is_complete = not (self._is_cut or campaign.interrupted)
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
-        if count and self._is_on("remedies", not plan.real_time):
+        if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
             self.rows = soak.try_remedies(plan, self.rows, jobs=jobs)
 
@@ -145,19 +156,34 @@ class _Test:
         return default if self._options[name] is None else bool(self._options[name])
 
     def _collect(self, runs: "Generator[Result, None, None]", total: int) -> None:
-        with closing(runs), ProgressBar(total, "seeds") as bar:
-            for done, result in enumerate(runs, 1):
-                bar.clear()
-                require_simulated(result, self._options)
-                self.results.append(result)
-                self._print(result)
-                if self._campaign.expired() and result.injected:
-                    echo(*["warning: --time ended the sweep"] * bool(result.group))
-                    break
-                if done < total:
-                    bar.update(done)
+        from kube_actors.soak import Interrupted
+
+        try:
+            with closing(runs), ProgressBar(total, "seeds") as bar:
+                for done, result in enumerate(runs, 1):
+                    bar.clear()
+                    self._add(result)
+                    if self._campaign.expired() and result.injected:
+                        self._is_cut |= bool(result.group)
+                        echo(*["warning: --time ended the sweep"] * bool(result.group))
+                        break
+                    if done < total:
+                        bar.update(done)
+        except Interrupted as interrupt:
+            self.results.append(interrupt.result)
+            self._print(interrupt.result)
+            raise
+
+    def _add(self, result: "Result") -> None:
+        require_simulated(result, self._options)
+        if result.set_up_error:
+            raise SetUpError(f"{result.set_up_error} (a set-up error, in the run of {result.name})")
+        self.results.append(result)
+        self._print(result)
 
     def _print(self, result: "Result") -> None:
+        from kube_actors.soak import outages
+
         found, count = result.violation, len(result.injected)
         extent = f" after {count} fault{'s' * (count != 1)} in {result.end_s:.0f} s"
         verdict = "FAILED" if found else "recovered" if result.group and count else "passed"
@@ -168,6 +194,8 @@ class _Test:
             echo_report(found)
             echo(*(f"  {entry}" for entry in result.schedule.entries))
             echo(*filter(None, [result.recurrence]), f"replay: {replay}")
+        if down := outages(result):
+            echo(f"  down: {', '.join(down)}")
 
     def _replay(self, result: "Result") -> str:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
@@ -182,18 +210,39 @@ class _Test:
         path.write_text(text, encoding="utf-8")
         return shlex.join([*words, "--schedule", str(path)])
 
+    def write_report(self) -> None:
+        """Write the report of the runs so far, if one is wanted."""
+        from kube_actors import soak
+
+        if (directory := self._campaign.report) and (self.results or self._campaign.interrupted):
+            name = ", ".join(dict.fromkeys(map(_name_of, self._options["filename"])))
+            page = soak.write_report(
+                self.results,
+                self.replays,
+                directory,
+                self.rows,
+                name=name,
+                is_complete=self._is_complete,
+            )
+            echo(f"report: {page}")
+
     def conclude(self) -> bool:
         """Print the verdict, and return whether every run passed."""
         from kube_actors import soak
 
-        results, rows = self.results, self.rows or []
+        results, rows = self.results, self.rows or soak.worst_rows(self.results)
+        headline, _ = soak.headline(results, rows, is_complete=self._is_complete)
+        echo("", f"verdict: {headline}")
         if rows:
             width = shutil.get_terminal_size().columns if is_terminal() else _LOG_COLUMNS
             echo("", *_aligned([soak.HEAD, *soak.table(rows)], width), "")
         echo(*(remarks := soak.remarks(results, rows)))
         for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
             if runs := [result for result in results if bool(result.group) == is_sweep]:
-                echo(f"{sum(not run.violation for run in runs)} of {len(runs)} {noun} passed")
+                passed = [run for run in runs if not run.violation]
+                down = sum(bool(soak.outages(run)) for run in passed)
+                more = f", {down} of them with an outage" * bool(down)
+                echo(f"{len(passed)} of {len(runs)} {noun} passed{more}")
         found = [soak.finding_of(run, self.replays[run.name]) for run in results if run.violation]
         self._campaign.finish(
             soak.total_evidence(results),
@@ -202,8 +251,16 @@ class _Test:
             runs=len(results),
             verdict=[row.to_data() for row in rows],
             remarks=remarks,
+            headline=headline,
+            unmeasured={k: text for run in results for k, text in run.unmeasured.items()},
         )
         return not found
+
+
+def _name_of(path: Path) -> str:
+    """Name an application after its file or directory, or their parent if that says more."""
+    names = [Path(part).stem for part in path.absolute().parts if part != ".."]
+    return next((name for name in reversed(names) if name not in _PLAIN_NAMES), "")
 
 
 def _aligned(rows: Sequence[Sequence[str]], width: int) -> Iterator[str]:

@@ -54,8 +54,8 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
         def run(experiment: Experiment) -> Result:
             schedule = experiment.schedule
             result = forks.fork(schedule) or make_run(schedule).execute()
-            result = repeated(plan, result, lambda: make_run(schedule).execute())
-            return evolve(result, group=experiment.group)
+            result = evolve(result, group=experiment.group)
+            return repeated(plan, result, lambda: make_run(schedule).execute())
 
         yield (baseline := run(_BASELINE))
         if baseline.violation:

@@ -20,7 +20,10 @@ def _violation(result: Result, invariant: str, text: str, time_s: float, obj: st
 
 
 def exceeded_limits(result: Result, limits: Limits) -> Iterator[Violation]:
-    """Yield a violation for each limit that a subject exceeded, the worst subject first."""
+    """Yield a violation for each limit that a subject exceeded, the worst subject first.
+
+    A subject that was not measured, or not to the end of its outage, does not keep a limit.
+    """
     ranked = sorted(result.traffic.items(), key=lambda item: (-item[1].outage_s, -item[1].failed))
     for name, traffic in ranked:
         if limits.outage_s is not None and traffic.outage_s > limits.outage_s:
@@ -31,10 +34,24 @@ def exceeded_limits(result: Result, limits: Limits) -> Iterator[Violation]:
             if allowed is not None and traffic.failed > allowed:
                 text = f"{traffic.failed:,} of {traffic.sent:,} requests failed; {allowed:,} may"
                 yield _violation(result, "max-errors", text, max(traffic.failures) + 1, name)
+    for name, reason in _unknown(result, limits) if limits.on_requests else ():
+        yield _violation(result, limits.on_requests, reason, result.end_s, name)
     for name, holdup in result.holdups.items():
         if limits.drain_s is not None and holdup.duration_s > limits.drain_s:
             text = f"it held up {holdup.drain} for {seconds(holdup.duration_s)}. {holdup.refusal}"
             yield _violation(result, "max-drain", text.strip(), result.end_s, name)
+
+
+def _unknown(result: Result, limits: Limits) -> Iterator[tuple[str, str]]:
+    for name, reason in result.unmeasured.items():
+        advice = f"correct it, or leave it out with --exclude {name.removeprefix('service/')}"
+        yield name, f"it was not measured: {reason}; {advice}"
+    for name, traffic in result.traffic.items():
+        if traffic.is_cut_short and (limits.outage_s is not None or name.startswith("service/")):
+            yield name, "it was not measured to the end: it had not come back when the run ended"
+        elif limits.outage_s is not None and traffic.doubt_s > max(limits.outage_s, 1):
+            every = f"every request failed for {seconds(traffic.doubt_s)}"
+            yield name, f"it was not measured: {every}, but not every pod got one; raise --rate"
 
 
 def mishandled_writes(result: Result, requests: Requests) -> Iterator[Violation]:
@@ -96,7 +113,11 @@ def check_history(result: Result, history: str, model_name: str) -> Iterator[Vio
         raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
     judgement = linearizability.check_operations(operations, model)
     if judgement.verdict is Verdict.UNDECIDED or not any(found.known for found in operations):
-        result.warnings.append("a history was not judged: it is too hard, or nothing completed")
+        result.warnings.append(
+            text := "a history was not judged: it is too hard, or nothing completed"
+        )
+        if model_name:
+            yield _violation(result, "linearizability", text, result.end_s, f"the {model.name}")
         return
     result.evidence.checked.add(f"linearizability ({model.name})")
     if judgement.verdict is not Verdict.LINEARIZABLE:

@@ -77,7 +77,11 @@ class Dialer:
         """Return how an image of a pod runs: ``REAL``, ``PROGRAM`` or ``SCRIPTED``."""
         if pod["spec"].get("nodeName") in self._real:
             return REAL
-        return PROGRAM if self._programs and self._programs.runs(image) else SCRIPTED
+        return PROGRAM if self.runs(image) else SCRIPTED
+
+    def runs(self, image: str) -> bool:
+        """Check whether a simulated node runs a program for an image."""
+        return bool(self._programs and self._programs.runs(image))
 
     def backend(self, pod: Object, port: int) -> Backend:
         """Describe a pod's port. It belongs to the container that declares it, or to the first."""
@@ -100,12 +104,22 @@ class Dialer:
         reason = self._obstacle(backend)
         if reason in (NODE_DOWN, TIMED_OUT):
             return reason, REQUEST_S
+        handshake_s = self._handshake_s(backend.address)
+        return (TIMED_OUT, REQUEST_S) if handshake_s is None else (reason, handshake_s)
+
+    def is_down(self, backend: Backend) -> bool:
+        """Check whether a request is sure to fail now, whatever chance and the program do."""
+        is_cut = self.has_link_faults and self._links.is_cut(_CLIENT, backend.address)
+        return is_cut or bool(self._obstacle(backend))
+
+    def _handshake_s(self, address: Address) -> float | None:
+        """Return the time that the link's faults add to a connection; None if it times out."""
         for sent_s in _SYN_TIMES_S:
-            out_s = self._links.transit_s(_CLIENT, backend.address)
-            back_s = None if out_s is None else self._links.transit_s(backend.address, _CLIENT)
+            out_s = self._links.transit_s(_CLIENT, address)
+            back_s = None if out_s is None else self._links.transit_s(address, _CLIENT)
             if out_s is not None and back_s is not None and sent_s + out_s + back_s < REQUEST_S:
-                return reason, sent_s + out_s + back_s
-        return TIMED_OUT, REQUEST_S
+                return sent_s + out_s + back_s
+        return None
 
     def _obstacle(self, backend: Backend) -> str:
         machine = self._machines.get(backend.node)
@@ -151,6 +165,12 @@ class Dialer:
             dial = partial(connect_tcp, backend.ip, backend.port)
         try:
             with anyio.fail_after(timeout_s):
+                if backend and backend.kind == REAL and self.has_link_faults:
+                    # Packets from this machine meet the faults of a pod, but not those of its node.
+                    handshake_s = self._handshake_s(Address(backend.node))
+                    await anyio.sleep(timeout_s if handshake_s is None else handshake_s)
+                    if handshake_s is None:
+                        return known or TIMED_OUT
                 async with await dial() as stream:
                     if talk:
                         return await talk(stream)

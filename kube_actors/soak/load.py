@@ -2,9 +2,9 @@
 
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from random import Random
-from typing import Final
+from typing import Final, NamedTuple
 
 import anyio
 from anyio.abc import TaskGroup
@@ -27,12 +27,14 @@ from kube_actors.soak.traffic import (
     NODE_DOWN,
     NOT_LISTENING,
     TIMED_OUT,
+    WAITED,
     Failure,
     Traffic,
 )
 
 _RECHECK_S: Final = 1.0
 """How often a steady load looks for changes that the API has not reported."""
+_PROMPT_S: Final = 0.2
 
 
 @define
@@ -45,12 +47,23 @@ class _Target:
     cluster_ip: str = ""
     probe: Probe | None = None
     write: Callable[[], Awaitable[str]] | None = None
+    is_partial: bool = False
+    failed_s: float = -math.inf
     turn: int = 0
     backends: tuple[Backend, ...] = ()
     endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
     failed: dict[int, Failure] = Factory(dict)
     requests: list[tuple[float, float, bool]] = Factory(list)
+
+
+class Silence(NamedTuple):
+    """Why requests to a Service fail before any fault, and how many of its endpoints answer."""
+
+    reason: str
+    answering: int
+    endpoints: int
+    is_scripted: bool
 
 
 def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
@@ -61,7 +74,11 @@ def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
 
 
 class Load:
-    """Sends ``rate`` requests a second to each target, without waiting for earlier ones."""
+    """Sends ``rate`` requests a second to each target, without waiting for earlier ones.
+
+    Attributes:
+        stalls: The begin and end of each period in which the machine did not let it run.
+    """
 
     def __init__(self, dialer: Dialer, rate: float, lag_s: float, random: Random) -> None:
         self._dialer, self._rate, self._lag_s, self._random = dialer, rate, lag_s, random
@@ -70,6 +87,7 @@ class Load:
         self._pods: dict[str, Object] = {}
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
         self._is_stopped = False
+        self.stalls: list[tuple[float, float]] = []
 
     def route(self, probe: Probe, app: Application, objects: Objects) -> None:
         """Follow a Service's endpoints for ``send``. Raises ValueError if its pods are scripted."""
@@ -90,13 +108,17 @@ class Load:
     async def send(self, probe: Probe, talk: Talk, timeout_s: float) -> str:
         """Connect to the next endpoint of a routed Service, and return why ``talk`` failed."""
         target, backend = self._routes[probe], None
-        if not self._dialer.has_real_proxy:
+        if not self._needs_proxy(target):
             _catch_up(target, anyio.current_time())
             if not target.backends:
                 return NO_ENDPOINT
             target.turn += 1
             backend = target.backends[target.turn % len(target.backends)]
         return await self._dialer.send(backend, probe, target.cluster_ip, talk, timeout_s)
+
+    def _needs_proxy(self, target: _Target) -> bool:
+        """Check whether only a real proxy knows the endpoints, since they are not pods."""
+        return self._dialer.has_real_proxy and not target.workloads
 
     def _target(
         self, name: str, probe: Probe | None, app: Application, objects: Objects
@@ -113,39 +135,59 @@ class Load:
         target.endpoints = len({backend.pod for backend in target.backends})
         return target
 
-    async def aim(self, app: Application, probes: Sequence[Probe], objects: Objects) -> list[str]:
-        """Choose the targets. Returns a warning for each Service that is down before any fault."""
+    async def try_out(
+        self, name: str, probe: Probe | None, app: Application, objects: Objects
+    ) -> Silence | None:
+        """Send a request to each endpoint of a Service. Returns None if all of them answer."""
+        self._remember(objects)
+        target, dialer = self._target(name, probe, app, objects), self._dialer
+        if probe and self._needs_proxy(target):
+            reasons = [await dialer.send(None, probe, target.cluster_ip)]
+        else:
+            reasons = [
+                await dialer.send(backend, probe, "")
+                if dialer.sends_packets(backend, probe)
+                else dialer.decide(backend)[0]
+                for backend in target.backends
+            ]
+        if reasons and not any(reasons):
+            return None
+        is_scripted = {backend.kind for backend in target.backends} == {SCRIPTED}
+        reason = next(filter(None, reasons), NO_ENDPOINT)
+        return Silence(reason, reasons.count(""), len(reasons), is_scripted)
+
+    def aim(
+        self,
+        app: Application,
+        probes: Sequence[Probe],
+        objects: Objects,
+        *,
+        left_out: Collection[str],
+        partial: Collection[str],
+    ) -> None:
+        """Choose the targets. Some endpoints of the ``partial`` Services never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
         loaded = {*dict(probed), *(target.service for target in self._targets.values())}
-        plain = [(name, None) for name in app.services if name not in loaded]
+        plain = [(name, None) for name in app.services if name not in {*loaded, *left_out}]
         self.pods_changed(objects)
-        warnings = []
         for name, probe in (*probed, *plain):
             target = self._target(name, probe, app, objects)
-            if not probe and (reason := await self._first_failure(target)):
-                warnings.append(f"{name} is not measured: before any fault, requests {reason}")
-            else:
-                self._targets[f"service/{probe}" if probe else name] = target
+            target.is_partial = name in partial
+            self._targets[f"service/{probe}" if probe else name] = target
         served = {name for target in self._targets.values() for name in target.workloads}
         for name, workload in app.workloads.items():
-            if name not in served and workload.template["spec"]["restartPolicy"] == "Always":
+            is_server = workload.template["spec"]["restartPolicy"] == "Always"
+            if is_server and name not in served and name not in left_out:
                 self._targets[name] = _Target((name,))
         self.pods_changed(objects)
-        return warnings
 
-    async def _first_failure(self, target: _Target) -> str:
-        reason = NO_ENDPOINT
-        for backend in target.backends:
-            if not self._dialer.sends_packets(backend, None):
-                reason = reason and self._dialer.decide(backend)[0]
-            elif reason:
-                reason = await self._dialer.send(backend, None, "")
-        return reason
+    def _remember(self, objects: Objects) -> None:
+        self._pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
 
     def pods_changed(self, objects: Objects) -> None:
         """Follow the pods. A deleted one is remembered, since it may still be an endpoint."""
         self.wake()
-        self._pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
+        self._remember(objects)
         grouped = pods_by_workload(objects)
         for name, target in self._targets.items():
             if not target.service:
@@ -188,6 +230,9 @@ class Load:
             await anyio.sleep_until(now_s := began_s + self._sent / self._rate)
             if self._is_stopped:
                 return
+            late = now_s - began_s, anyio.current_time() - began_s
+            if late[1] - max(late[0], self.stalls[-1][1] if self.stalls else 0) > REQUEST_S:
+                self.stalls.append(late)
             for target in self._targets.values():
                 _catch_up(target, now_s)
                 self._request(target, self._sent, tasks)
@@ -226,51 +271,70 @@ class Load:
             numbers = range(self._sent, math.ceil((anyio.current_time() - began_s) * self._rate))
             self._sent += len(numbers)
             for target, reasons in outcomes:
+                endpoints = 1 if all(reasons) else len(reasons)
                 for number in numbers if target.probe or any(reasons) else ():
                     reason = reasons[number % len(reasons)]
-                    self._record(
-                        target, number, reason, REQUEST_S * (reason in (NODE_DOWN, TIMED_OUT))
-                    )
+                    latency_s = REQUEST_S * (reason in (NODE_DOWN, TIMED_OUT))
+                    self._record(target, number, Failure(reason, endpoints), latency_s)
 
     def _request(self, target: _Target, number: int, tasks: TaskGroup) -> None:
         backends, dialer = target.backends, self._dialer
-        if target.write:
-            tasks.start_soon(self._write, target, number, target.write)
-        elif target.probe and dialer.has_real_proxy:
+        if target.write or (target.probe and self._needs_proxy(target)):
             tasks.start_soon(self._send, target, number, None)
         elif not (backends and target.service):
-            self._record(target, number, self._outcomes(target)[0], 0.0)
+            self._record(target, number, Failure(self._outcomes(target)[0], 0), 0.0)
         elif dialer.sends_packets(backend := backends[number % len(backends)], target.probe):
             tasks.start_soon(self._send, target, number, backend)
         else:
-            self._record(target, number, *dialer.decide(backend))
+            reason, latency_s = dialer.decide(backend)
+            failure = Failure(reason, self._to_try(target) if reason else 0)
+            self._record(target, number, failure, latency_s)
+
+    def _to_try(self, target: _Target) -> int:
+        """Return how many requests in a row must fail to show an outage."""
+        return 1 if all(map(self._dialer.is_down, target.backends)) else len(target.backends)
 
     async def _send(self, target: _Target, number: int, backend: Backend | None) -> None:
-        began_s = anyio.current_time()
-        reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
-        self._record(target, number, reason, anyio.current_time() - began_s)
-
-    async def _write(
-        self, target: _Target, number: int, write: Callable[[], Awaitable[str]]
-    ) -> None:
-        began_s = anyio.current_time()
-        reason = await write()
+        began_s, endpoints = anyio.current_time(), self._to_try(target)
+        suspects = [backend] if backend else target.backends
+        is_foreseen = any(map(self._dialer.is_down, suspects))
+        if target.write:
+            reason = await target.write()
+        else:
+            reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
         latency_s = anyio.current_time() - began_s
-        self._record(target, number, TIMED_OUT if latency_s > REQUEST_S else reason, latency_s)
+        if target.write and latency_s > REQUEST_S:
+            reason = TIMED_OUT
+        if not reason and is_foreseen and endpoints == 1 and latency_s > _PROMPT_S:
+            reason = WAITED
+        self._record(target, number, Failure(reason, endpoints, is_foreseen), latency_s)
 
-    def _record(self, target: _Target, number: int, reason: str, latency_s: float) -> None:
-        if reason:
-            target.failed[number] = Failure(reason, len(target.backends) if target.service else 0)
+    def _record(self, target: _Target, number: int, outcome: Failure, latency_s: float) -> None:
+        """Note how a request ended. One that succeeded has no reason."""
+        if outcome.reason:
+            target.failed[number] = outcome
+            tried = range(number - outcome.endpoints + 1, number)
+            if not target.is_partial or all(earlier in target.failed for earlier in tried):
+                target.failed_s = anyio.current_time()
         if target.probe:
-            target.requests.append((number / self._rate, latency_s, not reason))
+            target.requests.append((number / self._rate, latency_s, outcome.reason in ("", WAITED)))
 
-    def failing_probe(self) -> str:
-        """Return the name of a probe that has failed among its last second of requests, or ""."""
-        recent = max(1, round(self._rate))
+    def _is_failing(self, target: _Target) -> bool:
+        """Check for a failure in the last second, or in the last round of the endpoints."""
+        round_s = max(_RECHECK_S, len(target.backends) / self._rate) + 1 / self._rate
+        return anyio.current_time() - target.failed_s < round_s
+
+    def failing(self, lost: Collection[str]) -> tuple[str, str] | None:
+        """Return the latest failure and the name of a target that has not recovered, if any.
+
+        Only a probe must recover if it needs one of the ``lost`` workloads.
+        """
         for name, target in self._targets.items():
-            if not all(succeeded for _, _, succeeded in target.requests[-recent:]):
-                return name.removeprefix("service/")
-        return ""
+            is_excused = not target.probe and any(each in lost for each in target.workloads)
+            if self._is_failing(target) and not is_excused:
+                reason = next(reversed(target.failed.values())).reason
+                return f"requests {reason}", name.removeprefix("service/") if target.probe else name
+        return None
 
     def traffic(self) -> dict[str, Traffic]:
         """Return the figures of each target so far."""
@@ -278,6 +342,7 @@ class Load:
             name: evolve(
                 Traffic.of(target.workloads, self._sent, self._rate, target.failed),
                 endpoints=target.endpoints,
+                is_cut_short=self._is_failing(target),
             )
             for name, target in self._targets.items()
         }

@@ -90,6 +90,13 @@ class Limits:
     error_share: float | None = None
     drain_s: float | None = None
 
+    @property
+    def on_requests(self) -> str:
+        """The name of a limit that each Service must keep; empty if there is none."""
+        if self.outage_s is not None:
+            return "max-outage"
+        return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
+
 
 @frozen
 class Plan:
@@ -106,6 +113,7 @@ class Plan:
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
         requests: The writes to send as load, and the read that checks them after recovery.
         repeats: How often a failing run is repeated; by default twice on skipped time, else never.
+        excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
     """
 
     manifests: Sequence[Any]
@@ -129,3 +137,4 @@ class Plan:
     skip_idle: bool = False
     requests: Requests | None = None
     repeats: int | None = None
+    excluded: Sequence[str] = ()

@@ -18,17 +18,11 @@ from kube_actors.simulation.report import (
     junit,
 )
 from kube_actors.soak.result import Result
+from kube_actors.soak.summary import HEAD, folded, headline, outage_text, outages, short_name, table
 from kube_actors.soak.traffic import Traffic, seconds
-from kube_actors.soak.verdict import (
-    HEAD,
-    Row,
-    patches_of,
-    remarks,
-    summarize_writes,
-    table,
-    worst_rows,
-)
+from kube_actors.soak.verdict import Row, patches_of, remarks, summarize_writes, worst_rows
 
+_COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
@@ -56,11 +50,15 @@ def write_report(
     replays: Mapping[int, str] | Mapping[str, str],
     directory: Path,
     rows: Sequence[Row] | None = None,
+    *,
+    name: str = "",
+    is_complete: bool = True,
 ) -> Path:
     """Write ``report.html``, ``junit.xml`` and the remedies that helped, as ``remedies.yaml``.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
-    the verdict, if remedies were tried. Returns the path of the HTML file. Raises OSError.
+    the verdict, if remedies were tried, and ``name`` the application's. Returns the path of the
+    HTML file. Raises OSError.
     """
     rows = worst_rows(results) if rows is None else rows
     commands = {
@@ -68,10 +66,11 @@ def write_report(
     }
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
     cells: list[Sequence[str | Text]] = [
-        (*line[:2], Text(line[2], href=f"#{anchors[row.result.name]}"), *line[3:])
-        for row, line in zip(rows, table(rows), strict=True)
+        (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
+        for group, line in zip(folded(rows), table(rows), strict=True)
     ]
-    blocks: list[Block] = [Table(HEAD, cells), *remarks(results, rows)]
+    blocks: list[Block] = [_overview(results, rows, anchors), Table(HEAD, cells)]
+    blocks += [*remarks(results, rows)]
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
     if patches:
         blocks.append(Section("The patches that helped", [Code(patches, copy=True)], folded=True))
@@ -83,18 +82,59 @@ def write_report(
         cases.append(junit.Case(result.name, found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
             title = f"{result.name}: {'failed' if found else 'passed'}"
+            title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
             parts = [found or "", *skipped, *_observations(result)]
             is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
             blocks.append(
                 Section(title, parts, anchors[result.name], not is_open, "failed" * bool(found))
             )
+    verdict, is_green = headline(results, rows, is_complete=is_complete)
     passed = sum(result.violation is None for result in results)
-    verdict = f"{passed} of {len(results)} runs passed"
-    report = Report("Chaos run", verdict, passed == len(results), blocks, total_evidence(results))
+    facts = {"runs that passed their checks": f"{passed} of {len(results)}"}
+    title = f"Chaos run of {name}" if name else "Chaos run"
+    report = Report(title, verdict, is_green, blocks, total_evidence(results), facts=facts)
+    if not is_complete:
+        cases.append(junit.Case("the remaining runs", "the test was stopped before its end"))
     page = report.write(directory, cases, "chaos run")
     if patches:
         (directory / "remedies.yaml").write_text(patches, encoding="utf-8")
     return page
+
+
+def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
+    """Return each subject's worst harm under each kind of fault, as coloured cells."""
+    runs = [result for result in results if result.hits]
+
+    def label(result: Result, *, with_nodes: bool) -> str:
+        if len(result.hits) > 1:
+            return "combinations"
+        hit = result.hits[0]
+        nodes = [name.removeprefix("node/") for name in hit.targets if name.startswith("node/")]
+        return f"{hit.fault.name} {', '.join(nodes) * with_nodes}".strip()
+
+    with_nodes = len({label(result, with_nodes=True) for result in runs}) <= _COLUMNS_MAX
+    columns: dict[str, list[Result]] = {}
+    for result in runs:
+        columns.setdefault(label(result, with_nodes=with_nodes), []).append(result)
+
+    def cell(subject: str, column: Sequence[Result]) -> Text:
+        if not (measured := [result for result in column if subject in result.traffic]):
+            return Text("not measured", "cell faint")
+        worst = max(
+            measured, key=lambda r: (r.traffic[subject].outage_s, r.traffic[subject].failed)
+        )
+        href, failed = f"#{anchors[worst.name]}", worst.traffic[subject].failed
+        if text := outage_text(worst, subject):
+            tone = "down" if worst.traffic[subject].outage_s >= 1 else "hurt"
+            return Text(f"down {text}", f"cell {tone}", href)
+        return Text(f"{failed:,} failed", "cell hurt", href) if failed else Text("ok", "cell well")
+
+    subjects = list(dict.fromkeys(row.weakness.subject for row in rows)) if columns else []
+    lines: list[Sequence[str | Text]] = [
+        (short_name(name, subjects), *(cell(name, column) for column in columns.values()))
+        for name in subjects
+    ]
+    return Table(("Service", *columns), lines)
 
 
 def _observations(result: Result) -> Iterator[Block]:
@@ -131,6 +171,9 @@ def _observations(result: Result) -> Iterator[Block]:
     lines.sort(key=lambda line: line[0])
     if result.pod_logs:
         yield Code("\n".join(f"{at:8.2f} s  {who}  {text}" for at, who, text in lines), "Pod logs")
+    if result.event_lines:
+        events = (f"{at:6.0f} s  {about}  {text}" for at, about, text in result.event_lines)
+        yield Code("\n".join(events), "Events")
     if result.log:
         yield Code("\n".join(result.log), "Errors of the cluster's components")
 

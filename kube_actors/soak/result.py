@@ -48,6 +48,7 @@ class Result:
         holdups: The longest that each workload held up a drain.
         unfinished: The workloads whose rollout did not finish.
         pod_logs: The last lines of each container, as (time, container, line).
+        event_lines: The cluster's Events, as (time, object, text).
         properties: What the pods reported.
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
@@ -55,6 +56,9 @@ class Result:
         writes: What became of the writes of ``Plan.requests``, if they were checked.
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
+        unmeasured: Why each Service that has no ``traffic`` could not be measured.
+        set_up_error: The trouble with the machine that spoilt the run. It then has a violation,
+            which says nothing about the application.
     """
 
     seed: int
@@ -82,6 +86,9 @@ class Result:
     writes: WriteAudit | None = None
     repeats: int = 0
     recurrences: int = 0
+    unmeasured: dict[str, str] = Factory(dict)
+    set_up_error: str = ""
+    event_lines: list[tuple[float, str, str]] = Factory(list)
 
     @property
     def recurrence(self) -> str:

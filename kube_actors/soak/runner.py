@@ -1,7 +1,7 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -40,13 +40,17 @@ from kube_actors.soak.checks import (
 )
 from kube_actors.soak.diagnosis import describe_state
 from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
+from kube_actors.soak.events import event_lines
 from kube_actors.soak.experiments import combination
 from kube_actors.soak.load import Load, require_port
+from kube_actors.soak.machine_trouble import describe_stall, spoiling_stall, unstartable
 from kube_actors.soak.misses import may_miss
 from kube_actors.soak.placement import Placement, Rehearsal
 from kube_actors.soak.plan import Plan, Requests
 from kube_actors.soak.pod_logs import PodLogs
 from kube_actors.soak.result import Hit, Holdup, Result
+from kube_actors.soak.subjects import await_answers, choose_subjects
+from kube_actors.soak.unused_input import ignored_annotations
 from kube_actors.soak.writer import Unchecked, Writer
 
 _PERIOD_S: Final = 1.0
@@ -64,6 +68,22 @@ _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": 
 _APPLICATION_TARGETS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 
 
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C came while a failure was repeated or minimized. ``result`` is the failing run."""
+
+    def __init__(self, result: Result) -> None:
+        super().__init__()
+        self.result = result
+
+
+@contextmanager
+def _keeping(result: Result) -> Iterator[None]:
+    try:
+        yield
+    except KeyboardInterrupt:
+        raise Interrupted(result) from None
+
+
 def run_once(plan: Plan, seed: int) -> Result:
     """Run a chaos test once in a new cluster, with the given random seed.
 
@@ -79,7 +99,7 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     """
     result = run_once(plan, seed)
     result = repeated(plan, result, partial(run_once, plan, seed))
-    if (found := result.violation) is None or plan.real_time or not shrink:
+    if (found := result.violation) is None or plan.real_time or result.set_up_error or not shrink:
         return result
 
     def reproduce(entries: tuple[Entry, ...]) -> Result | None:
@@ -94,15 +114,18 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
         return evolve(entry, for_s=round(for_s / 2, 2)) if for_s > 2 else None
 
     entries = result.schedule.entries
-    return minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX).failure
+    with _keeping(result):
+        least = minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX)
+    return least.failure
 
 
 def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
     """If a run failed, ``run`` it again as often as the plan says, and count the recurrences."""
-    if result.violation is None:
+    if result.violation is None or result.set_up_error:
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
-    violations = [run().violation for _ in range(repeats)]
+    with _keeping(result):
+        violations = [run().violation for _ in range(repeats)]
     same = [
         found for found in violations if found and found.invariant == result.violation.invariant
     ]
@@ -179,17 +202,17 @@ class ChaosRun(ClusterRun[Result]):
         """Apply the manifests, and wait until they are ready."""
         plan, cluster, result = self._plan, self.cluster, self._result
         self._mirror, dialer = cluster.mirror(), Dialer(cluster)
-        rate, lag_s = (
-            plan.rate or (1 if plan.real_time else _RATE),
-            cluster.config.timings.endpoint_lag_s,
-        )
-        self._load = Load(dialer, rate, lag_s, Random(f"{self.seed}/load"))
+        self._dialer, lag_s = dialer, cluster.config.timings.endpoint_lag_s
+        self._load = Load(dialer, self._choose_rate(), lag_s, Random(f"{self.seed}/load"))
         self._logs = PodLogs(cluster.faults.machines, self.tasks)
         cluster.faults.listeners.append(self._load.wake)
         nodes, no_disks = real_pods.real_nodes(cluster), "in real time, claims are directories"
         if nodes and plan.skip_idle:
             no_disks = await real_pods.use_disks(cluster.client, nodes, objects_of(plan.manifests))
         await _apply(plan, cluster.client)
+        result.warnings += ignored_annotations(
+            objects_of(plan.manifests), lambda image: bool(nodes) or dialer.runs(image)
+        )
         await self.tasks.start(self._follow)
         objects = self._mirror.objects()
         if misspelt := find_unknown_name((*plan.always, *plan.expect), objects):
@@ -198,6 +221,7 @@ class ChaosRun(ClusterRun[Result]):
         if objects.get("horizontalpodautoscalers"):  # It may not have set its minimum yet.
             await anyio.sleep(_AUTOSCALER_S)
         await self._settle("start", plan.always)
+        left_out, uneven = await self._await_services()
         result.application = Application.of(objects := self._mirror.objects())
         result.real_pod_faults = real_pods.pod_faults(cluster)
         if self._placement:
@@ -209,13 +233,45 @@ class ChaosRun(ClusterRun[Result]):
         if plan.requests:
             await self._begin_writes(plan.requests)
             objects = self._mirror.objects()
-        result.warnings += await self._load.aim(result.application, plan.probes, objects)
-        result.scripted = {
+        self._load.aim(result.application, plan.probes, objects, left_out=left_out, partial=uneven)
+        self._note_scripted()
+
+    def _choose_rate(self) -> float:
+        plan = self._plan
+        rate = plan.rate or (1 if plan.real_time else _RATE)
+        if rate < 1 and plan.limits.outage_s is not None:
+            text = f"--rate {rate:g} could miss an outage, so --max-outage sends 1 request a second"
+            self._result.warnings.append(text)
+            return 1
+        return rate
+
+    def _note_scripted(self) -> None:
+        self._result.scripted = {
             container["image"]
-            for pod in objects.get("pods", ())
+            for pod in self._mirror.objects().get("pods", ())
             for container in pod["spec"]["containers"]
-            if dialer.kind_of(pod, container["image"]) == SCRIPTED
+            if self._dialer.kind_of(pod, container["image"]) == SCRIPTED
         }
+
+    async def _await_services(self) -> tuple[set[str], set[str]]:
+        """Wait until the Services answer. Returns those to leave out, and the uneven ones."""
+        plan, result, objects = self._plan, self._result, self._mirror.objects
+        subjects = choose_subjects(plan, objects(), self._dialer)
+        result.warnings += subjects.warnings
+        silent, waited_s = await await_answers(plan, subjects.services, self._load, objects)
+        uneven = set()
+        for (name, probe), silence in silent.items():
+            text = f"requests {silence.reason}"
+            if probe:
+                self._violate("start", f"{text} after {waited_s:.0f} s", str(probe))
+                await anyio.sleep_forever()
+            elif silence.answering:
+                uneven.add(name)
+                count = f"{silence.endpoints - silence.answering} of {silence.endpoints}"
+                result.warnings.append(f"{name}: before any fault, {count} {text}")
+            else:
+                result.unmeasured[name] = f"before any fault, {text}"
+        return {*subjects.excluded, *result.unmeasured}, uneven
 
     async def _begin_writes(self, requests: Requests) -> None:
         target, objects = requests.write.target, self._mirror.objects()
@@ -320,7 +376,10 @@ class ChaosRun(ClusterRun[Result]):
         result.requests |= self._load.probe_requests()
         result.pod_logs = self._logs.lines(anyio.current_time() - result.end_s)
         result.evidence = self.evidence(*self._checked())
-        found = [*violated_properties(result, self.cluster.system.clock.now() - result.end_s)]
+        epoch_s = self.cluster.system.clock.now() - result.end_s
+        events = self._mirror.resources.get(("", "events"), {}).values()
+        result.event_lines = event_lines(events, epoch_s)
+        found = [*violated_properties(result, epoch_s)]
         if history := self.cluster.properties.history():
             found += check_history(result, history, plan.model)
         elif plan.model and not result.violation:
@@ -329,7 +388,21 @@ class ChaosRun(ClusterRun[Result]):
             found += mishandled_writes(result, plan.requests)
         found += exceeded_limits(result, plan.limits)
         result.violation = result.violation or next(iter(found), None)
+        self._blame_machine()
         return result
+
+    def _blame_machine(self) -> None:
+        """Note trouble with the machine, so that it is not taken for the application's."""
+        result, stalls = self._result, self._load.stalls
+        result.warnings += (describe_stall(*stall) for stall in stalls[:1])
+        result.set_up_error = spoiling_stall(stalls, result, self._plan.limits)
+        if (found := result.violation) and found.invariant in ("start", "recovery"):
+            if at_start := found.invariant == "start":
+                self._note_scripted()
+            pods = self._mirror.objects().get("pods", ())
+            result.set_up_error = unstartable(pods, result, at_start=at_start)
+        if result.set_up_error and not found:
+            result.violation = Violation("set-up", result.set_up_error, result.end_s, 0, "", ())
 
     def _checked(self) -> list[str]:
         plan, limits = self._plan, self._plan.limits
@@ -392,10 +465,11 @@ class ChaosRun(ClusterRun[Result]):
         """Return what is not well, and with which object."""
         objects = self._mirror.objects()
         counts = application.replicas(objects)
+        gone = (name for name in self._result.ready if name not in counts)
+        lost = {name for name in gone if self._may_lose_pods and name.startswith("pod/")}
         for name in {**self._result.ready, **counts}:
             ready, desired = counts.get(name, (0, 1))
-            is_excused = self._may_lose_pods and name not in counts and name.startswith("pod/")
-            if ready < desired and not is_excused:
+            if ready < desired and name not in lost:
                 pods = map(
                     application.state_of, application.pods_by_workload(objects).get(name, ())
                 )
@@ -404,8 +478,10 @@ class ChaosRun(ClusterRun[Result]):
                 )
                 return f"{next(why, '')}{ready} of {desired} replicas are ready", name
         writes = self._result.requests.get("API")
-        if name := "API" if writes and not writes[-1][2] else self._load.failing_probe():
-            return "requests fail", name
+        if writes and not writes[-1][2]:
+            return "requests fail", "API"
+        if failing := self._load.failing(lost):
+            return failing
         return (text, "") if (text := check_failure(checks, objects)) else None
 
     async def _write_canary(self) -> None:

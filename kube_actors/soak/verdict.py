@@ -10,11 +10,10 @@ from kube_actors.checkers import WriteAudit
 from kube_actors.soak.dependencies import find_dependencies
 from kube_actors.soak.diagnosis import Weakness, diagnose
 from kube_actors.soak.result import Result
-from kube_actors.soak.traffic import seconds
+from kube_actors.soak.traffic import WAITED, seconds
 
-HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
 _OUTAGES: Final = ("outage", "strategy")
-_KINDS: Final = (*_OUTAGES, "drain", "rollout", "start", "stop", "errors")
+_KINDS: Final = (*_OUTAGES, "unmeasured", "drain", "rollout", "start", "stop", "errors")
 
 
 @frozen
@@ -34,19 +33,52 @@ class Row:
 
 
 def worst_rows(results: Sequence[Result]) -> list[Row]:
-    """Return each subject's worst case of each weakness. The longest outages come first."""
+    """Return each subject's worst case of each weakness. The most harmful come first."""
     found: dict[str, list[Row]] = {}
     for result in results:
+        hidden = twins(result)
         for weakness in diagnose(result):
+            if weakness.subject in hidden and weakness.failed:
+                continue
+            weakness = weakness._replace(subject=hidden.get(weakness.subject, weakness.subject))
             found.setdefault(weakness.subject, []).append(Row(weakness, result))
     for result in results:
-        for name in result.traffic.keys() - found.keys():
+        for name, traffic in result.traffic.items():
+            if traffic.outage_s and not traffic.failed:
+                under = " + ".join(dict.fromkeys(hit.fault.name for hit in result.hits))
+                weakness = Weakness(
+                    name, "errors", under, f"requests {WAITED}", outage_s=traffic.outage_s
+                )
+                found.setdefault(name, []).append(Row(weakness, result))
+        for name, reason in result.unmeasured.items():
+            weakness = Weakness(name, "unmeasured", "", f"not measured: {reason}")
+            found.setdefault(name, []).append(Row(weakness, result))
+    for result in results:
+        for name in result.traffic.keys() - found.keys() - twins(result).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             found[name] = [Row(Weakness(name, "errors", "", cause), result)]
     chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
-    return sorted(
-        chosen, key=lambda row: (-int(row.weakness.outage_s), _KINDS.index(row.weakness.kind))
-    )
+    return sorted(chosen, key=_harm)
+
+
+def _harm(row: Row) -> tuple[int, int, int]:
+    found = row.weakness
+    return -int(found.outage_s), _KINDS.index(found.kind), -found.failed
+
+
+def twins(result: Result) -> dict[str, str]:
+    """Map each headless Service to an ordinary one with the same pods, which fared no better."""
+    app, found = result.application, dict[str, str]()
+    services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
+    headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
+    for name in sorted(headless):
+        one = services[name]
+        for twin in sorted(services.keys() - headless):
+            other = services[twin]
+            is_alike = (one.workloads, one.endpoints) == (other.workloads, other.endpoints)
+            if is_alike and one.outage_s <= other.outage_s + 1:
+                found.setdefault(name, twin)
+    return found
 
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:
@@ -69,6 +101,8 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
     """Judge a remedy by the runs that repeat the row's faults on the patched manifests."""
     before = row.weakness
     traffic = [run.traffic[before.subject] for run in reruns if before.subject in run.traffic]
+    if error := next(filter(None, (run.set_up_error for run in reruns)), ""):
+        return evolve(row, after=f"not tried: {error}")
     if not reruns or len(traffic) < len(reruns):
         return evolve(row, helps=False, after="the patched manifests do not start")
     if any(run.violation and run.violation.invariant == "recovery" for run in reruns):
@@ -93,20 +127,6 @@ def patches_of(rows: Sequence[Row]) -> list[Object]:
     """Return the patches of the rows' remedies, each once."""
     patches = (row.weakness.remedy.patch for row in rows)
     return list({repr(patch): patch for patch in patches if patch}.values())
-
-
-def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
-    """Return the cells below ``HEAD``. A namespace that all subjects share is left out."""
-    namespaces = {row.weakness.subject.split("/")[1] for row in rows}
-    lines: list[tuple[str, ...]] = []
-    for row in rows:
-        found = row.weakness
-        kind, namespace, name = found.subject.split("/", 2)
-        parts = (kind * (kind != "service"), namespace * (len(namespaces) > 1), name)
-        outage = seconds(found.outage_s) if found.outage_s else ""
-        cells = (outage, found.under, found.cause, found.remedy.text, row.after)
-        lines.append(("/".join(filter(None, parts)), *(cell or "-" for cell in cells)))
-    return lines
 
 
 def summarize_writes(audits: Sequence[WriteAudit]) -> str:

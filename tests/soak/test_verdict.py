@@ -189,11 +189,10 @@ def test_what_the_pods_report_is_checked(bug, tmp_path):
     cluster = {"images": {"web": PythonImage(tmp_path)}}
     result = soak.run_once(plan_of(manifests, faults.PodKill("pod[app=web]"), cluster=cluster), 0)
     assert (result.violation.invariant if result.violation else "none") == bug
-    assert soak.remarks([result], []) == [
-        "warning: service/default/web is not measured: before any fault, requests were refused by "
-        "a running pod",
-        "warning: sometimes 'retried' never held",
-    ]
+    assert soak.remarks([result], []) == ["warning: sometimes 'retried' never held"]
+    assert result.unmeasured == {
+        "service/default/web": "before any fault, requests were refused by a running pod"
+    }
     page = soak.write_report([result], {0: "again"}, tmp_path).read_text("utf-8")
     assert page.count("&lt;b&gt;started") == 2  # The killed pod's log is kept.
 

@@ -2,6 +2,7 @@
 
 import shlex
 from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -62,6 +63,8 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
         with find_mutant(given["mutant"])() if given["mutant"] else nullcontext():
             summary = _campaign(protocol, campaign, given)
         problem = _print_summary(summary, given["clients"])
+        if campaign.interrupted and not problem:
+            problem = f"stopped early, after {summary.seeds:,} seeds without a violation"
         if summary.finding is not None:
             _print_finding(summary.finding)
             command = _save_finding(summary.finding, protocol, given, campaign.report)
@@ -79,7 +82,7 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
 def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -> "Summary":
     from kube_actors.cli.progress import ProgressBar
     from kube_actors.faults import Schedule
-    from kube_actors.lab import Setup, load_protocol, run_seeds
+    from kube_actors.lab import Setup, Summary, load_protocol, run_seeds
     from kube_actors.lab.workloads import find_workload, is_register
 
     if given["schedule"] and given["faults"]:
@@ -91,34 +94,43 @@ def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -
     given["is_register"] = is_register(loaded.node, setup.workload)
     schedule = Schedule.read(given["schedule"]) if given["schedule"] else None
     is_default, cpu_s = not (campaign.seeds_given or campaign.time_s), 0.0
+    latest, failed_seeds = Summary(), list[int]()
 
     def on_seed(summary: "Summary") -> None:
-        nonlocal cpu_s
-        cpu_s = summary.cpu_s
+        nonlocal cpu_s, latest
+        cpu_s, latest = summary.cpu_s, summary
         if is_default and cpu_s:
             bar.total = min(len(seeds), int(summary.seeds * max(_DEFAULT_CPU_S / cpu_s, 1)))
         bar.update(summary.seeds)
 
     def on_violation(seed: int, violation: "Violation") -> None:
         bar.clear()
+        failed_seeds.append(seed)
         headline = violation.text.partition("\n")[0]
         echo(f"seed {seed} violates {violation.invariant} at {violation.time_s:.3f} s: {headline}")
 
-    with ProgressBar(len(seeds), "seeds") as bar:
-        return run_seeds(
-            loaded,
+    run_these = partial(
+        run_seeds,
+        loaded,
+        setup=setup,
+        schedule=schedule,
+        faults=given["faults"].replace(",", " ").split(),
+        vary=[field for field in _SIZES.values() if field not in sizes],
+    )
+    with campaign.until_interrupt(), ProgressBar(len(seeds), "seeds") as bar:
+        latest = run_these(
             seeds,
-            setup,
-            schedule=schedule,
-            faults=given["faults"].replace(",", " ").split(),
             jobs=campaign.jobs or 1,
-            expired=lambda: cpu_s >= _DEFAULT_CPU_S if is_default else campaign.expired(),
+            expired=lambda: campaign.expired() or (is_default and cpu_s >= _DEFAULT_CPU_S),
             on_seed=on_seed,
-            vary=[field for field in _SIZES.values() if field not in sizes],
             seek_new=not campaign.seeds_given,
             on_violation=on_violation,
             shrink_s=given["shrink_time"],
         )
+    if failed_seeds and latest.finding is None:  # It was interrupted while it shrank that run.
+        given["shrink_time"] = 0
+        latest.finding = run_these(failed_seeds, shrink_s=0).finding
+    return latest
 
 
 def _print_summary(summary: "Summary", clients: int | None) -> str | None:

@@ -181,7 +181,10 @@ def test(
         if draft:
             save_stand_ins(test, draft)
             return
-        shown.verdict = search(test, progress=shown.hear)
+        with campaign.until_interrupt():
+            shown.verdict = search(test, progress=shown.hear)
+        if campaign.interrupted or shown.verdict is None:
+            return
         shown.is_complete = True
         if update:
             added = operators.add_accepted(accepted, shown.verdict.findings)

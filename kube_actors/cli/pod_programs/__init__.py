@@ -9,7 +9,7 @@ unless the user pastes it.
 from kube_actors.cli.pod_programs.choice import choose_time, unsupported_program
 from kube_actors.cli.pod_programs.machine import THIS_MACHINE
 from kube_actors.cli.pod_programs.planning import apply_choice, explain_choice
-from kube_actors.cli.pod_programs.usage import survey
+from kube_actors.cli.pod_programs.usage import survey, unused_entries
 
 __all__ = [
     "THIS_MACHINE",
@@ -18,4 +18,5 @@ __all__ = [
     "explain_choice",
     "survey",
     "unsupported_program",
+    "unused_entries",
 ]

@@ -15,6 +15,8 @@ def image_lines(
 
 
 def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
+    if usage.kind == "program" and choice.time == "skipped":
+        return f"runs {usage.runs}, on skipped time"
     if usage.kind != "unknown":
         if choice.time != "virtual" or usage.kind == "python":
             return f"runs {usage.runs}"

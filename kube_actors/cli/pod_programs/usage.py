@@ -97,6 +97,13 @@ def survey(objects: Sequence[Object], images: Mapping[str, Image]) -> list[Usage
     ]
 
 
+def unused_entries(usages: Sequence[Usage], images: Mapping[str, Image]) -> list[str]:
+    """Return the keys of the user's entries that stand for none of the manifests' images."""
+    catalogue = Catalogue().with_images(images)
+    used = {catalogue.key_for(usage.image) for usage in usages}
+    return [key for key in images if key not in used]
+
+
 def _containers(objects: Sequence[Object]) -> Iterator[tuple[Object, dict[str, Any]]]:
     for obj in objects:
         spec = field_at(template_of(obj), "spec")

@@ -17,7 +17,6 @@ from kube_actors import simulation
 from kube_actors.cli.output import echo
 
 FOUND_EXIT = 1
-INTERRUPTED_EXIT = 130
 
 scenario_option = click.option(
     "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."

@@ -12,7 +12,6 @@ from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.parameters import Duration
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
-    INTERRUPTED_EXIT,
     find_variants,
     import_modules,
     import_option,
@@ -97,6 +96,7 @@ def run(
         mutant=mutant,
         expired=campaign.expired,
     )
+    campaign.interrupted |= done.interrupted
     progress.end(done)
     if campaign.report is not None:
         command = "kube-actors " + shlex.join(sys.argv[1:])
@@ -104,4 +104,4 @@ def run(
     passed, found = not (done.found or done.interrupted), findings_of(done, replay)
     campaign.finish(done.evidence, found, passed=passed, runs=done.seeds, coverage=done.events)
     if not passed:
-        sys.exit(INTERRUPTED_EXIT if done.interrupted else FOUND_EXIT)
+        sys.exit(FOUND_EXIT)

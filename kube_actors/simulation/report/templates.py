@@ -1,5 +1,6 @@
 """The templates in ``assets``, which escape every value unless they say otherwise."""
 
+import math
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -16,6 +17,18 @@ def render_template(name: str, **values: object) -> str:
     return page.encode(errors="backslashreplace").decode()
 
 
+def round_up(value: float) -> float:
+    """Return the least of 1, 2 or 5 times a power of ten that is at least a positive value."""
+    power = 10.0 ** math.floor(math.log10(value))
+    return next(factor * power for factor in (1, 2, 5, 10, 20) if factor * power >= value)
+
+
+def ticks(end: float) -> list[float]:
+    """Return up to nine round numbers from 0 to a positive ``end``."""
+    step = round_up(end / 8)
+    return [round(index * step, 9) for index in range(int(end / step + 1e-9) + 1)]
+
+
 @cache
 def _environment() -> "Environment":
     from jinja2 import Environment, FileSystemLoader, StrictUndefined
@@ -29,5 +42,6 @@ def _environment() -> "Environment":
     )
     environment.globals["asset"] = lambda name: (ASSETS / name).read_text("utf-8")
     environment.filters["kind"] = lambda block: type(block).__name__
+    environment.filters |= {"round_up": round_up, "ticks": ticks}
     environment.policies["json.dumps_kwargs"] = {"separators": (",", ":"), "allow_nan": False}
     return environment

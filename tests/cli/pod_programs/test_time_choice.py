@@ -101,8 +101,8 @@ def test_a_python_image_that_forks_moves_the_run_to_skipped_time(flag, plans):
     forking = pod("py", command=["python", "-c", "import os; os.fork()"])
     output = chaos_run(f"--images images.yaml --masters 1 --recover 15 --no-shrink {flag}", forking)
     assert list(map(time_of, plans)) == ["virtual loopback", "skipped namespaces"][: 2 - bool(flag)]
-    assert ("py/c cannot run on virtual time: it forks a process" in output) != bool(flag)
-    assert output.count("FAILED") == 1
+    assert "py/c cannot run on virtual time: it forks a process" in output
+    assert ("FAILED" in output, "a set-up error" in output) == (not flag, bool(flag))
 
 
 def test_an_unknown_image_is_scripted_beside_real_pods(plans):

@@ -1,0 +1,47 @@
+"""SIGTERM ends a campaign with its findings so far, its report and its JSON, and cleans up."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from tests.soak.test_verdict import app
+
+pytestmark = [pytest.mark.system, pytest.mark.skipif(os.name != "posix", reason="needs signals")]
+
+
+@pytest.mark.parametrize(
+    ("command", "cue"),
+    [
+        (
+            "chaos run -f app.json --masters 1 --max-errors 0 --fault pod-kill --runs 99 --jobs 2",
+            "replay:",
+        ),
+        ("lab run abd/no-recovery --shrink-time 5m", "violates"),
+    ],
+)
+def test_sigterm_keeps_the_findings(command, cue, tmp_path):
+    (tmp_path / "app.json").write_text(
+        json.dumps({"apiVersion": "v1", "kind": "List", "items": app("web")})
+    )
+    (scratch := tmp_path / "tmp").mkdir()
+    with subprocess.Popen(
+        [sys.executable, "-m", "kube_actors", *command.split(), "--json", "--report", "out"],
+        cwd=tmp_path,
+        env=os.environ | {"TMPDIR": str(scratch)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as process:
+        assert any(cue in line for line in process.stderr)
+        process.send_signal(signal.SIGTERM)
+        output, errors = process.communicate()
+    result = json.loads(output)
+    assert (process.returncode, result["passed"], result["interrupted"]) == (130, False, True)
+    assert result["findings"], errors
+    assert "Traceback" not in errors
+    assert "<failure" in (tmp_path / "out" / "junit.xml").read_text("utf-8")
+    assert list(scratch.iterdir()) == []
