@@ -77,6 +77,7 @@ from kube_actors.api.simulated import (
 from kube_actors.api.taints import (
     HEALTHY_CONDITIONS,
     NOT_READY,
+    OUT_OF_SERVICE,
     UNREACHABLE,
     UNSCHEDULABLE,
     Taint,
@@ -119,6 +120,7 @@ __all__ = [
     "Kinds",
     "MalformedQuantity",
     "NOT_READY",
+    "OUT_OF_SERVICE",
     "Object",
     "Propagation",
     "StatusError",

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from kube_actors.api.quantities import MalformedQuantity, parse_quantity
-from kube_actors.api.simulated import SIMULATE_PREFIX
+from kube_actors.api.simulated import SIMULATE_PREFIX, VOLUME_KINDS
 from kube_actors.serialization import Malformed, parse_duration
 
 
@@ -45,14 +45,18 @@ _TIME: Final[_Rule] = (_is_time, "seconds, a duration such as 30s, or inf")
 _TEXT: Final[_Rule] = (lambda _: True, "")
 _TIMES: Final = ("sandbox", "pull", "start", "ready", "unhealthy-after", "run", "init-run", "stop")
 _VALUES: Final[dict[str, _Rule]] = {
-    **{f"{name}-s": _TIME for name in (*_TIMES, "webhook")},
+    **{f"{name}-s": _TIME for name in (*_TIMES, "live", "webhook")},
     **dict.fromkeys(("exit-code", "init-exit-code", "exec-exit-code"), (_is_code, "an integer")),
     **dict.fromkeys(("cpu", "memory"), (_is_quantity, "a quantity such as 250m or 64Mi")),
     **dict.fromkeys(("exec-output", "webhook-message"), _TEXT),
     "pull-failure": (("true", "false").__contains__, '"true" or "false"'),
     "webhook": (("allow", "deny", "fail").__contains__, "allow, deny or fail"),
+    "volumes": (VOLUME_KINDS.__contains__, f"one of {', '.join(VOLUME_KINDS)}"),
+    "hosts": _TEXT,
     "load-balancer": (("pending",).__contains__, "pending"),
 }
+_PLACES: Final = {"load-balancer": "Service", "hosts": "Service", "volumes": "StorageClass"}
+"""The kind that takes each annotation that is not a pod's."""
 _WEBHOOK_KINDS: Final = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 
 
@@ -72,11 +76,11 @@ def annotation_problem(kind: str, key: str, text: str) -> str:
         close = get_close_matches(name, _VALUES, 1)
         advice = f"did you mean {close[0]}?" if close else f"choose from {', '.join(_VALUES)}"
         return f"the annotation {key} is not known; {advice}"
-    kinds: tuple[str, ...] = ("Service",) if name == "load-balancer" else ("Pod",)
+    kinds: tuple[str, ...] = (_PLACES.get(name, "Pod"),)
     if name.startswith("webhook"):
         kinds += ("Service", *_WEBHOOK_KINDS)
     if kind not in kinds:
-        place = "a Service" if name == "load-balancer" else "a pod or its template"
+        place = f"a {_PLACES[name]}" if name in _PLACES else "a pod or its template"
         return f"the annotation {key} is ignored on a {kind}: put it on {place}"
     is_valid, expected = _VALUES[name]
     if is_valid(text):

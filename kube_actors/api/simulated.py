@@ -14,6 +14,8 @@ from kube_actors.api.addresses import CNI_LABEL, ipv6_counterpart
 
 SIMULATE_PREFIX = "simulate.kube-actors.dev/"
 """The prefix of every annotation that scripts simulated behaviour."""
+VOLUME_KINDS = ("network", "zonal", "shared", "local")
+"""The kinds of volume that can stand in for those of a StorageClass."""
 RUNTIME_LABEL = "kube-actors.dev/runtime"
 """The label in which a kubelet names its container runtime."""
 KWOK_NODE = ("kwok.x-k8s.io/node", "fake")

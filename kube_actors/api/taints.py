@@ -12,6 +12,7 @@ from kube_actors.api.sharing import remembered
 
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 HEALTHY_CONDITIONS = (
     (

@@ -92,6 +92,7 @@ class ClusterOptions:
             admission_plugins=options["enable_admission_plugins"],
             scheduler=scheduler_of(options),
             dns=options["dns"],
+            check_references=options.get("check_references", False),
             timings=Timings.quick() if options["quick"] else Timings(),
             raft=parse_assignments("--raft", options["raft"]) or None,
         )

@@ -60,7 +60,7 @@ from kube_actors.node.images import PythonImage
 from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
-    from kube_actors.cluster.programs import ProgramWiring
+    from kube_actors.cluster.programs import ProgramWiring, Refusal
     from kube_actors.machine.network import Host
     from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import Program
@@ -273,6 +273,10 @@ class Assembly(Lifecycle):
         """Return a simulated host that reaches pods and Services, with a namespace's DNS names."""
         return self._programs_wiring().add_client(address, namespace)
 
+    def scripted_refusals(self) -> "list[Refusal]":
+        """Return the ports of scripted containers to which a program has tried to connect."""
+        return list(self._programs.refusals.found.values()) if self._programs else []
+
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 
@@ -323,7 +327,12 @@ class Assembly(Lifecycle):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
-        node = attrs.evolve(node, lazy_leases=self._lazy_leases)
+        node = attrs.evolve(
+            node,
+            lazy_leases=self._lazy_leases,
+            check_references=self.config.check_references,
+            awaits_attachments="-attachdetach" not in self.config.controllers,
+        )
         if self._by_image and not node.real:
             node = attrs.evolve(node, programs=self._programs_wiring())
         machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")

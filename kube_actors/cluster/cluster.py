@@ -100,6 +100,8 @@ class Cluster(Assembly, PodStreaming, Checks):
         token_issuers: OIDC issuers whose users may authenticate.
         admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
         scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``.
+        check_references: Keep a scripted pod from starting while a ConfigMap, Secret or key that
+            it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
         pod_network: "loopback", "namespaces" for separate network namespaces, or "auto" for
             namespaces where the machine and the nodes allow them.
@@ -155,6 +157,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         admission: Sequence[AdmissionFunction] = (),
         raft: RaftOptions | Mapping[str, Any] | None = None,
         event_ttl_s: float = EVENT_TTL_S,
+        check_references: bool = False,
     ) -> None:
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
@@ -179,10 +182,9 @@ class Cluster(Assembly, PodStreaming, Checks):
             admission=admission,
             raft=raft,
             event_ttl_s=event_ttl_s,
+            check_references=check_references,
         )
-        if raft is not None and engine is not None:
-            raise InvalidConfig("raft configures the embedded store: omit it or engine")
-        _check_arguments(ready_timeout_s, snapshot, engine, disk)
+        _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
         self._ready_timeout_s = ready_timeout_s
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network, self._clock = network, clock
@@ -445,8 +447,12 @@ def _restore(
     return {**disks_from_snapshot(snapshot, masters, token=str(seed))}
 
 
-def _check_arguments(timeout_s: object, snapshot: object, engine: object, disk: object) -> None:
+def _check_arguments(
+    timeout_s: object, snapshot: object, engine: object, disk: object, raft: object
+) -> None:
     """Raise InvalidConfig for a wrong argument of ``Cluster`` that its config does not hold."""
+    if raft is not None and engine is not None:
+        raise InvalidConfig("raft configures the embedded store: omit it or engine")
     is_number, is_bytes = isinstance(timeout_s, int | float), isinstance(snapshot, bytes | None)
     check_argument(is_number, "ready_timeout_s", "a number of seconds", timeout_s)
     check_argument(is_bytes, "snapshot", "the bytes returned by snapshot()", snapshot)

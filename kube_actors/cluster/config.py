@@ -423,6 +423,7 @@ class ClusterConfig:
     )
     raft: RaftOptions | None = attrs.field(default=None, converter=_raft)
     event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=_ttl)
+    check_references: bool = attrs.field(default=False, validator=_is("True or False", bool))
 
     @property
     def quorum(self) -> QuorumSystem:

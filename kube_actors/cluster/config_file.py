@@ -105,6 +105,9 @@ class ClusterFile:
     admission_plugins: tuple[str, ...] | None = field(
         default=None, metadata=_about("Plugins that are off by default.")
     )
+    check_references: bool | None = field(
+        default=None, metadata=_about("Scripted pods wait for their ConfigMaps and Secrets.")
+    )
     images: Mapping[str, Any] | None = field(
         default=None, metadata=_about("An image catalogue: the programs that stand in for images.")
     )

@@ -52,6 +52,8 @@ class NodePlan:
     dual_stack: bool = False
     programs: "ProgramWiring | None" = None
     lazy_leases: LazyLeases | None = None
+    check_references: bool = False
+    awaits_attachments: bool = True
 
     @property
     def name(self) -> str:
@@ -241,6 +243,8 @@ async def _run_kubelet(
         thresholds=spec.thresholds(),
         lease_duration_s=timings.node_lease_duration_s,
         lazy_leases=plan.lazy_leases,
+        check_references=plan.check_references,
+        awaits_attachments=plan.awaits_attachments,
         lease_renew_s=timings.node_heartbeat_s,
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,

@@ -41,6 +41,9 @@ class KubeletConfig:
 
     ``record_normal_events=False`` keeps only warnings. It is the default for simulated runtimes,
     where Pulled, Created and Started would be most of a large cluster's writes.
+
+    With ``check_references``, a simulated container needs its ConfigMaps and Secrets as a real one
+    does. ``awaits_attachments`` is false in a cluster where no controller attaches volumes.
     """
 
     node_name: str
@@ -73,6 +76,8 @@ class KubeletConfig:
         default=Factory(lambda self: self.runtime.uses_files, takes_self=True)
     )
     lazy_leases: LazyLeases | None = None
+    check_references: bool = False
+    awaits_attachments: bool = True
 
     def __attrs_post_init__(self) -> None:
         ip_network(self.pod_cidr)

@@ -84,6 +84,7 @@ class Kubelet:
         self._queue = PodQueue(self._pods, config.runtime, actor, tasks)
         self._addresses = Addresses(actor, config.proxy, config.pod_cidr)
         self._troubles: set[str] = set()
+        self._had_volumes: bool | None = None
         self._fills_volumes = config.runtime.uses_files or hasattr(config.runtime, "provide")
         self._context = context = NodeContext(
             config,
@@ -149,6 +150,8 @@ class Kubelet:
     async def _begin(self) -> None:
         """Start syncing pods, once the informer has listed this node's pods."""
         await self._clear_orphans()
+        if self._had_volumes and not self._runtime.uses_files:
+            self._worker.attachments.restore()
         self._queue.open(self._step)
         if self._on_start is not None:
             self._on_start()
@@ -201,6 +204,8 @@ class Kubelet:
 
     def _node_seen(self, node: Object) -> None:
         self._allocator.offer = node_info_of(node)
+        if self._had_volumes is None:
+            self._had_volumes = bool((node.get("status") or {}).get("volumesInUse"))
 
     def _seen(self, old: Record | None, new: Record | None) -> None:
         """Handle a pod add, update or delete event from the informer."""

@@ -25,7 +25,9 @@ from kube_actors.soak.traffic import (
     seconds,
 )
 
-Kind = Literal["outage", "strategy", "stop", "start", "drain", "rollout", "errors", "unmeasured"]
+Kind = Literal[
+    "outage", "strategy", "stop", "start", "drain", "rollout", "errors", "unmeasured", "warning"
+]
 _OUTAGE_MIN_S: Final = 1.05
 """A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
 _GRACEFUL: Final = ("rollout-restart", "drain")

@@ -22,7 +22,14 @@ from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes import ContainerState, ProbeKind, RunsPrograms
 from kube_actors.soak.application import name_of
 from kube_actors.soak.plan import Probe
-from kube_actors.soak.traffic import NODE_DOWN, NOT_LISTENING, RESET, STOPPED, TIMED_OUT
+from kube_actors.soak.traffic import (
+    NO_LOCAL_POD,
+    NODE_DOWN,
+    NOT_LISTENING,
+    RESET,
+    STOPPED,
+    TIMED_OUT,
+)
 
 REQUEST_S: Final = 2.0
 _SYN_TIMES_S: Final = (0.0, 1.0)
@@ -83,6 +90,14 @@ class Dialer:
         """Check whether a simulated node runs a program for an image."""
         return bool(self._programs and self._programs.runs(image))
 
+    def is_scripted(self, pod: Object, image: str) -> bool:
+        """Check whether an image of a pod runs no program."""
+        return self.kind_of(pod, image) == SCRIPTED
+
+    def is_up(self, node: str) -> bool:
+        """Check whether a node is running."""
+        return (machine := self._machines.get(node)) is not None and machine.runtime is not None
+
     def backend(self, pod: Object, port: int) -> Backend:
         """Describe a pod's port. It belongs to the container that declares it, or to the first."""
         spec, name, ip = pod["spec"], name_of(pod), pod["status"].get("podIP", "")
@@ -102,7 +117,7 @@ class Dialer:
     def decide(self, backend: Backend) -> tuple[str, float]:
         """Return why a connection would fail now, or "", and how long that would take."""
         reason = self._obstacle(backend)
-        if reason in (NODE_DOWN, TIMED_OUT):
+        if reason in (NODE_DOWN, TIMED_OUT, NO_LOCAL_POD):
             return reason, REQUEST_S
         handshake_s = self._handshake_s(backend.address)
         return (TIMED_OUT, REQUEST_S) if handshake_s is None else (reason, handshake_s)
@@ -125,6 +140,8 @@ class Dialer:
         machine = self._machines.get(backend.node)
         if machine is None or machine.runtime is None:
             return NODE_DOWN
+        if not backend.uid:
+            return NO_LOCAL_POD
         for handle in self._pauses:  # The kernel would accept the connection, but nothing answers.
             if backend.pod in handle.remaining or backend.node in handle.remaining:
                 return TIMED_OUT

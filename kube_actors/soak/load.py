@@ -21,6 +21,7 @@ from kube_actors.soak.application import (
     state_of,
 )
 from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Backend, Dialer, Talk
+from kube_actors.soak.node_balancer import NodeBalancer, is_node_local
 from kube_actors.soak.plan import Probe
 from kube_actors.soak.traffic import (
     NO_ENDPOINT,
@@ -53,6 +54,7 @@ class _Target:
     backends: tuple[Backend, ...] = ()
     endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
+    balancer: NodeBalancer | None = None
     failed: dict[int, Failure] = Factory(dict)
     requests: list[tuple[float, float, bool]] = Factory(list)
 
@@ -133,6 +135,8 @@ class Load:
         target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
         target.backends = self._endpoints(target, _slices(objects))
         target.endpoints = len({backend.pod for backend in target.backends})
+        if is_node_local(spec):
+            target.balancer = NodeBalancer(target.backends, self._dialer.is_up)
         return target
 
     async def try_out(
@@ -200,6 +204,10 @@ class Load:
         slices = _slices(objects)
         reads = (target for target in self._routes.values() if not target.write)
         for target in (*self._targets.values(), *reads):
+            if target.balancer:
+                due_s = anyio.current_time() + draw_lag_s(self._random, self._lag_s)
+                target.balancer.update(due_s, *self._by_condition(target, slices))
+                continue
             latest = target.updates[-1][1] if target.updates else target.backends
             if target.service and (backends := self._endpoints(target, slices)) != latest:
                 due_s = anyio.current_time() + draw_lag_s(self._random, self._lag_s)
@@ -207,6 +215,10 @@ class Load:
 
     def _endpoints(self, target: _Target, slices: Objects) -> tuple[Backend, ...]:
         """Return the ready endpoints or, as kube-proxy does, else those that are still serving."""
+        ready, serving = self._by_condition(target, slices)
+        return tuple(sorted(ready or serving))
+
+    def _by_condition(self, target: _Target, slices: Objects) -> tuple[set[Backend], set[Backend]]:
         found: dict[str, set[Backend]] = {"ready": set(), "serving": set()}
         for part in slices.get(target.service, ()):
             ports = {port.get("name", ""): port.get("port") for port in part.get("ports") or ()}
@@ -216,7 +228,7 @@ class Load:
                 for condition, backends in found.items():
                     if pod and port is not None and endpoint["conditions"].get(condition):
                         backends.add(self._dialer.backend(pod, port))
-        return tuple(sorted(found["ready"] or found["serving"]))
+        return found["ready"], found["serving"]
 
     def wake(self, *_: object) -> None:
         """Note a change of faults, pods or endpoints, after which requests may fare differently."""
@@ -252,6 +264,8 @@ class Load:
         targets, dialer = self._targets.values(), self._dialer
         kinds = {backend.kind for target in targets for backend in target.backends}
         if self._routes or dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
+            return None
+        if any(target.balancer and not target.balancer.is_settled for target in targets):
             return None
         outcomes = [(target, self._outcomes(target)) for target in targets]
         return None if any(NOT_LISTENING in reasons for _, reasons in outcomes) else outcomes
@@ -357,6 +371,8 @@ class Load:
 
 
 def _catch_up(target: _Target, now_s: float) -> None:
+    if target.balancer:
+        target.backends = target.balancer.backends(now_s)
     while target.updates and target.updates[0][0] <= now_s:
         target.backends = target.updates.popleft()[1]
 

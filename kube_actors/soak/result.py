@@ -30,6 +30,14 @@ class Holdup(NamedTuple):
     refusal: str
 
 
+class Hazard(NamedTuple):
+    """What a real cluster may do to a Service or a workload, and what prevents it."""
+
+    subject: str
+    cause: str
+    remedy: str
+
+
 @define
 class Result:
     """The outcome and timeline of one chaos test run.
@@ -50,6 +58,7 @@ class Result:
         pod_logs: The last lines of each container, as (time, container, line).
         event_lines: The cluster's Events, as (time, object, text).
         properties: What the pods reported.
+        hazards: The warning rows of the verdict.
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
@@ -79,6 +88,7 @@ class Result:
     unfinished: list[str] = Factory(list)
     pod_logs: list[tuple[float, str, str]] = Factory(list)
     properties: list[Property] = Factory(list)
+    hazards: list[Hazard] = Factory(list)
     scripted: set[str] = Factory(set)
     warnings: list[str] = Factory(list)
     evidence: Evidence = Factory(Evidence)

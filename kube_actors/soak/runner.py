@@ -42,13 +42,15 @@ from kube_actors.soak.diagnosis import describe_state
 from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
 from kube_actors.soak.events import event_lines
 from kube_actors.soak.experiments import combination
+from kube_actors.soak.hazards import find_hazards
 from kube_actors.soak.load import Load, require_port
 from kube_actors.soak.machine_trouble import describe_stall, spoiling_stall, unstartable
 from kube_actors.soak.misses import may_miss
 from kube_actors.soak.placement import Placement, Rehearsal
 from kube_actors.soak.plan import Plan, Requests
 from kube_actors.soak.pod_logs import PodLogs
-from kube_actors.soak.result import Hit, Holdup, Result
+from kube_actors.soak.result import Hazard, Hit, Holdup, Result
+from kube_actors.soak.storage import simulate_provisioners
 from kube_actors.soak.subjects import await_answers, choose_subjects
 from kube_actors.soak.unused_input import ignored_annotations
 from kube_actors.soak.writer import Unchecked, Writer
@@ -213,6 +215,12 @@ class ChaosRun(ClusterRun[Result]):
         result.warnings += ignored_annotations(
             objects_of(plan.manifests), lambda image: bool(nodes) or dialer.runs(image)
         )
+        if not nodes:
+            result.warnings += await simulate_provisioners(
+                cluster.client,
+                objects_of(plan.manifests),
+                has_programs=bool(plan.cluster.get("images")),
+            )
         await self.tasks.start(self._follow)
         objects = self._mirror.objects()
         if misspelt := find_unknown_name((*plan.always, *plan.expect), objects):
@@ -375,6 +383,7 @@ class ChaosRun(ClusterRun[Result]):
         result.traffic, result.properties = self._load.traffic(), self.cluster.properties.results
         result.requests |= self._load.probe_requests()
         result.pod_logs = self._logs.lines(anyio.current_time() - result.end_s)
+        result.hazards = self._hazards()
         result.evidence = self.evidence(*self._checked())
         epoch_s = self.cluster.system.clock.now() - result.end_s
         events = self._mirror.resources.get(("", "events"), {}).values()
@@ -403,6 +412,13 @@ class ChaosRun(ClusterRun[Result]):
             result.set_up_error = unstartable(pods, result, at_start=at_start)
         if result.set_up_error and not found:
             result.violation = Violation("set-up", result.set_up_error, result.end_s, 0, "", ())
+
+    def _hazards(self) -> list[Hazard]:
+        objects, app = self._mirror.objects(), self._result.application
+        app = app if app.workloads else Application.of(objects)  # It may have failed to start.
+        return find_hazards(
+            app, objects, self._dialer.is_scripted, self.cluster.scripted_refusals()
+        )
 
     def _checked(self) -> list[str]:
         plan, limits = self._plan, self._plan.limits

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from attrs import frozen
 
 NO_ENDPOINT: Final = "found no ready pod"
+NO_LOCAL_POD: Final = "went to a node without a pod, under externalTrafficPolicy: Local"
 NODE_DOWN: Final = "went to a dead node"
 STOPPED: Final = "went to a stopped pod"
 NOT_LISTENING: Final = "were refused by a running pod"

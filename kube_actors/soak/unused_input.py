@@ -7,7 +7,7 @@ from kube_actors.api import SIMULATE_PREFIX, Object, annotation_problem
 from kube_actors.faults import CATALOGUE
 from kube_actors.soak.result import Result
 
-_OF_SCRIPTS: Final = ("ready-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
+_OF_SCRIPTS: Final = ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
 """The annotations that describe a program, which one that runs does not read."""
 
 

@@ -9,11 +9,12 @@ from kube_actors.api import Object
 from kube_actors.checkers import WriteAudit
 from kube_actors.soak.dependencies import find_dependencies
 from kube_actors.soak.diagnosis import Weakness, diagnose
+from kube_actors.soak.remedies import Remedy
 from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import WAITED, seconds
 
 _OUTAGES: Final = ("outage", "strategy")
-_KINDS: Final = (*_OUTAGES, "unmeasured", "drain", "rollout", "start", "stop", "errors")
+_KINDS: Final = (*_OUTAGES, "unmeasured", "drain", "rollout", "start", "stop", "warning", "errors")
 
 
 @frozen
@@ -58,7 +59,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             found[name] = [Row(Weakness(name, "errors", "", cause), result)]
     chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
-    return sorted(chosen, key=_harm)
+    return sorted((*chosen, *_warning_rows(results)), key=_harm)
 
 
 def _harm(row: Row) -> tuple[int, int, int]:
@@ -79,6 +80,17 @@ def twins(result: Result) -> dict[str, str]:
             if is_alike and one.outage_s <= other.outage_s + 1:
                 found.setdefault(name, twin)
     return found
+
+
+def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
+    """Yield a row for each hazard, under the first Service of its workload if there is one."""
+    first = {hazard: result for result in reversed(results) for hazard in result.hazards}
+    for (name, cause, remedy), result in sorted(first.items(), key=lambda item: item[0]):
+        served = (found for found, behind in result.application.services.items() if name in behind)
+        subject = next(served, name)
+        subject = twins(result).get(subject, subject)
+        weakness = Weakness(subject, "warning", "", f"warning: {cause}", Remedy(remedy))
+        yield Row(weakness, result)
 
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:

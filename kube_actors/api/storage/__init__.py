@@ -5,6 +5,7 @@ or StorageClass. Node affinity is checked separately, so a volume that fits a cl
 (``Volume.suits``) may still be on the wrong node.
 """
 
+from kube_actors.api.simulated import VOLUME_KINDS
 from kube_actors.api.storage.claims import (
     SELECTED_NODE,
     Claim,
@@ -18,9 +19,12 @@ from kube_actors.api.storage.classes import (
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
+    SIMULATED_PROVISIONER,
+    SIMULATED_VOLUMES,
     StorageClass,
     project_class,
 )
+from kube_actors.api.storage.disks import NetworkDisk, network_disk
 from kube_actors.api.storage.volumes import Volume, project_volume, smallest
 
 __all__ = [
@@ -28,12 +32,17 @@ __all__ = [
     "DISK_PROVISIONER",
     "LOCAL_PROVISIONER",
     "NO_PROVISIONER",
+    "NetworkDisk",
     "PROVISIONED_BY",
     "SELECTED_NODE",
+    "SIMULATED_PROVISIONER",
+    "SIMULATED_VOLUMES",
     "StorageClass",
+    "VOLUME_KINDS",
     "Volume",
     "attributes_classes",
     "capacity_of",
+    "network_disk",
     "project_claim",
     "project_class",
     "project_volume",

@@ -3,12 +3,17 @@
 from kube_actors._base.frozen import frozen
 from kube_actors.api.kinds import Object
 from kube_actors.api.selectors import NodeTerm, node_term
+from kube_actors.api.simulated import SIMULATE_PREFIX
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 LOCAL_PROVISIONER = "kube-actors.io/local"
 """The built-in provisioner: a directory on the first consumer's node."""
 DISK_PROVISIONER = "kube-actors.io/disk"
 """Like the local provisioner, but each volume is a file system that can fill up and lose power."""
+SIMULATED_VOLUMES = f"{SIMULATE_PREFIX}volumes"
+"""The annotation of a StorageClass whose provisioner is simulated: one of ``VOLUME_KINDS``."""
+SIMULATED_PROVISIONER = "kube-actors.io/simulated"
+"""The provisioner that the volumes of such a class name."""
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 

@@ -5,6 +5,7 @@ Services, NetworkPolicies and the injected faults. Nothing on it leaves the proc
 loads this package only when something needs it.
 """
 
+from kube_actors.cluster.programs.refusals import Refusal
 from kube_actors.cluster.programs.wiring import ProgramWiring
 
-__all__ = ["ProgramWiring"]
+__all__ = ["ProgramWiring", "Refusal"]

@@ -10,12 +10,13 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.actor import MemoryNetwork
-from kube_actors.api import ipv6_counterpart, untwinned, with_port
+from kube_actors.api import Object, ipv6_counterpart, untwinned, with_port
 from kube_actors.cluster.addresses import AddressPlan
 from kube_actors.cluster.programs.faults import DnsFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.names import Names
 from kube_actors.cluster.programs.objects import NetworkObjects
+from kube_actors.cluster.programs.refusals import Refusals, owner_of_port
 from kube_actors.machine.network import Endpoint, Fabric, Host, OutsideAddress
 from kube_actors.proxy import Balancer, Frontend, Route
 from kube_actors.proxy.policies import Peer
@@ -30,7 +31,8 @@ class ClusterFabric(Fabric):
     """The ``Fabric`` of a cluster. All of its hosts are ``ClusterHost``s.
 
     ``pod_cidrs`` has the pod CIDR of each simulated node, by the node's IP address. ``masters``
-    returns the hosts of the running API servers, the healthiest first.
+    returns the hosts of the running API servers, the healthiest first. ``runs`` says whether an
+    image has a program.
     """
 
     def __init__(
@@ -42,7 +44,9 @@ class ClusterFabric(Fabric):
         masters: Callable[[], Sequence[ClusterHost]],
         random: Random,
         dns_faults: DnsFaults,
+        runs: Callable[[str], bool],
     ) -> None:
+        self.refusals, self._runs = Refusals(), runs
         self._dns_faults = dns_faults
         self._objects, self._links, self._masters, self._random = objects, links, masters, random
         self._names = Names(objects, plan.dns_address)
@@ -99,8 +103,23 @@ class ClusterFabric(Fabric):
         if isinstance(node := hosts.get(to[0]), NodeHost):
             to = node.forward(protocol, to[1])
         if not isinstance(target := hosts.get(to[0]), ClusterHost):
+            self._note_scripted(source, self._objects.pod_at(to[0]), to[1])
             return self._route_to_absent(source, protocol, to)
         return to if self._is_allowed(source, target, protocol, to[1]) else None
+
+    def note_refusal(self, source: Host, to: Endpoint) -> None:
+        """Record the refusal if the port is that of a scripted container beside a program."""
+        target = source.find(to[0])
+        if isinstance(target, ClusterHost) and target.pod and owner_of_port(target.pod, to[1]):
+            self._note_scripted(source, target.pod, to[1])
+
+    def _note_scripted(self, source: Host, pod: Object | None, port: int) -> None:
+        assert isinstance(source, ClusterHost)
+        if pod and (source.pod or isinstance(source, ClientHost)):
+            owner = owner_of_port(pod, port)
+            images = [each["image"] for each in ([owner] if owner else pod["spec"]["containers"])]
+            if not any(map(self._runs, images)):
+                self.refusals.add(source.pod, images[0], port)
 
     def _primary(self, ip: str) -> str:
         """Convert a host's second address, in a dual-stack cluster, to its first."""

@@ -76,6 +76,10 @@ class NetworkObjects:
         entry = self._cache().resource("", "pods").get(metadata["namespace"], metadata["name"])
         return peer_of(entry.decode() if entry else pod)
 
+    def pod_at(self, ip: str) -> Object | None:
+        """Return the running pod that has an address of its own, or None."""
+        return self._derive(_by_address, ("", "pods")).get(ip)
+
     def has_namespace(self, name: str) -> bool:
         """Check whether the namespace exists."""
         return name in self._derive(_labels, _NAMESPACES)
@@ -106,6 +110,13 @@ def _routes(services: list[Object], slices: list[Object]) -> dict[Frontend, Rout
     grouped = by_service(map(project_slice, slices))
     projected = map(project_service, services)
     return make_routes(projected, grouped, node="", node_address="", balancers=True)
+
+
+def _by_address(pods: list[Object]) -> dict[str, Object]:
+    running = (pod for pod in pods if pod.get("status", {}).get("phase") == "Running")
+    return {
+        pod["status"].get("podIP"): pod for pod in running if not pod["spec"].get("hostNetwork")
+    }
 
 
 def _stand_ins(services: list[Object]) -> dict[str, str]:

@@ -52,6 +52,7 @@ class ProgramWiring:
         programs: What the runtimes of the simulated nodes share.
         client_host: The host of the embedding program, whose actor is ``embedder``.
         http: The client behind ``Cluster.http``.
+        refusals: The connections that went to scripted containers.
     """
 
     def __init__(
@@ -85,8 +86,16 @@ class ProgramWiring:
         chance = Random(f"{system.seed}/pod-faults")
         dns = DnsFaults(faults, system.network, chance)
         fabric = ClusterFabric(
-            addresses.plan, pod_cidrs, objects, system.network, self._running_masters, random, dns
+            addresses.plan,
+            pod_cidrs,
+            objects,
+            system.network,
+            self._running_masters,
+            random,
+            dns,
+            lambda image: self.programs.of(image) is not None,
         )
+        self.refusals = fabric.refusals
         self._network = Network(
             system.timers, fabric, TrafficFaults(faults, system.network, chance)
         )

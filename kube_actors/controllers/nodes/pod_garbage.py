@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
+from kube_actors.api import OUT_OF_SERVICE, Object
 from kube_actors.controllers.config import NODE_QUARANTINE_S, TERMINATED_PODS_MAX
 from kube_actors.controllers.loop import (
     Controller,
@@ -28,7 +28,6 @@ from kube_actors.controllers.loop import (
     seconds,
 )
 from kube_actors.controllers.nodes.liveness import NodeRecord, node_record
-from kube_actors.controllers.nodes.taints import OUT_OF_SERVICE
 from kube_actors.controllers.objects import FINISHED_PHASES, patch_pod_status
 
 FINISHED = "finished"

@@ -12,7 +12,6 @@ from kube_actors.api import NOT_READY, UNREACHABLE, UNSCHEDULABLE
 from kube_actors.controllers.nodes.liveness import NodeRecord
 from kube_actors.controllers.objects import find_condition
 
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 PRESSURE_TAINTS = {
     "MemoryPressure": "node.kubernetes.io/memory-pressure",
     "DiskPressure": "node.kubernetes.io/disk-pressure",

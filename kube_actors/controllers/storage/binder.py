@@ -16,6 +16,7 @@ from kube_actors.api.storage import (
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
+    SIMULATED_PROVISIONER,
     capacity_of,
     smallest,
 )
@@ -47,6 +48,13 @@ from kube_actors.controllers.storage.records import (
     class_record,
     volume_record,
 )
+from kube_actors.controllers.storage.simulated import (
+    HOSTNAME,
+    Location,
+    affinity,
+    location,
+    volume_source,
+)
 
 DIRECTORY = "/claims"
 """Parent path of provisioned volumes, resolved inside the node's own directory."""
@@ -58,13 +66,14 @@ class ClaimState:
     """The input for binding one PVC: the claim, its candidate volumes and its storage class.
 
     ``named`` is the volume in the claim's ``volumeName``. If the claim names none, ``suiting``
-    lists the volumes that match it.
+    lists the volumes that match it. ``nodes`` is filled only for a simulated class.
     """
 
     claim: ClaimRecord
     named: VolumeRecord | None
     suiting: Sequence[VolumeRecord]
     storage_class: ClassRecord | None
+    nodes: Sequence[Location] = ()
 
 
 def _gather(view: View, key: str) -> ClaimState | VolumeState | None:
@@ -86,7 +95,9 @@ def _gather(view: View, key: str) -> ClaimState | VolumeState | None:
     storage_class = view.get(CLASSES, "", asked.storage_class) if asked.storage_class else None
     offered = (*view.indexed(VOLUMES, "kept", key), *view.indexed(VOLUMES, "kept", ""))
     suiting = [record for record in offered if record.volume.suits(asked)]
-    return ClaimState(claim, None, suiting, storage_class)
+    is_simulated = storage_class is not None and storage_class.simulated is not None
+    nodes = view.values("nodes") if is_simulated else ()
+    return ClaimState(claim, None, suiting, storage_class, nodes)
 
 
 def reconcile(state: ClaimState | VolumeState, round_: Round) -> tuple[Effect, ...]:
@@ -116,6 +127,8 @@ def reconcile(state: ClaimState | VolumeState, round_: Round) -> tuple[Effect, .
         return (Emit(_reference(record), "FailedBinding", text),)
     if found is None:
         text = f'storageclass.storage.k8s.io "{claim.storage_class}" not found'
+    elif found.simulated is not None:
+        return _simulated(record, found, state.nodes)
     elif found.storage_class.provisioner == NO_PROVISIONER:
         text = f"no volume plugin matched name: {NO_PROVISIONER}"
     else:
@@ -193,11 +206,18 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
             "volumeBindingMode: WaitForFirstConsumer"
         )
     else:
-        claim_key = f"{record.namespace}/{record.name}"
-        text = f"Error creating provisioned PV object for claim {claim_key}: {{error}}"
-        failed = Announce(_reference(record), "", "", "ProvisioningFailed", text)
-        return (Create(_local_volume(record, found), failed, exists_ok=True),)
+        return (_create_volume(record, found, provisioner, _directory(record)),)
     return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
+
+
+def _simulated(
+    record: ClaimRecord, found: ClassRecord, nodes: Sequence[Location]
+) -> tuple[Effect, ...]:
+    try:
+        source = volume_source(found.simulated or "", record.claim, found.storage_class, nodes)
+    except ValueError as error:
+        return (Emit(_reference(record), "ProvisioningFailed", str(error), "Warning"),)
+    return (_create_volume(record, found, SIMULATED_PROVISIONER, source),)
 
 
 def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
@@ -270,7 +290,14 @@ def _claim_reference(record: ClaimRecord) -> Object:
     }
 
 
-def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
+def _directory(record: ClaimRecord) -> Object:
+    path = {"path": f"{DIRECTORY}/pvc-{record.uid}", "type": "DirectoryOrCreate"}
+    return {"hostPath": path, **affinity(HOSTNAME, record.claim.selected_node)}
+
+
+def _create_volume(
+    record: ClaimRecord, storage_class: ClassRecord, provisioner: str, source: Object
+) -> Create:
     claim = record.claim
     spec: dict[str, Any] = {
         "capacity": capacity_of(claim.size),
@@ -278,16 +305,18 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
         "persistentVolumeReclaimPolicy": storage_class.policy,
         "storageClassName": claim.storage_class,
         "claimRef": _claim_reference(record),
-        "hostPath": {
-            "path": f"{DIRECTORY}/pvc-{record.uid}",
-            "type": "DirectoryOrCreate",
-        },
+        **source,
     }
-    here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [claim.selected_node]}
-    spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
-    annotations = {PROVISIONED_BY: storage_class.storage_class.provisioner}
-    metadata = {"name": f"pvc-{record.uid}", "annotations": annotations}
-    return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
+    if claim.block:
+        spec["volumeMode"] = "Block"
+    if claim.attributes_class:
+        spec["volumeAttributesClassName"] = claim.attributes_class
+    metadata = {"name": f"pvc-{record.uid}", "annotations": {PROVISIONED_BY: provisioner}}
+    volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
+    claim_key = f"{record.namespace}/{record.name}"
+    text = f"Error creating provisioned PV object for claim {claim_key}: {{error}}"
+    failed = Announce(_reference(record), "", "", "ProvisioningFailed", text)
+    return Create(volume, failed, exists_ok=True)
 
 
 def _keys_of_volume(
@@ -337,6 +366,7 @@ VOLUME_BINDER: Controller[ClaimState | VolumeState] = Controller(
         ),
         Watch(VOLUMES, volume_record, _keys_of_volume, indexes={"kept": _kept}, updated=True),
         Watch(CLASSES, class_record, _open_claims),
+        Watch("nodes", location, _open_claims, lazy=True),
     ),
     gather=_gather,
     reconcile=reconcile,

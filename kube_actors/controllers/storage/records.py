@@ -6,9 +6,13 @@ from kube_actors.api.storage import (
     DISK_PROVISIONER,
     LOCAL_PROVISIONER,
     PROVISIONED_BY,
+    SIMULATED_PROVISIONER,
+    SIMULATED_VOLUMES,
     Claim,
+    NetworkDisk,
     StorageClass,
     Volume,
+    network_disk,
     project_claim,
     project_class,
     project_volume,
@@ -48,7 +52,7 @@ class VolumeRecord(Record):
 
     ``provisioner`` names the provisioner that created the volume and is responsible for deleting
     it. ``chosen`` is true if this controller bound the volume, and false if its creator pre-bound
-    it.
+    it. ``disk`` is set if the volume may have to be attached.
     """
 
     volume: Volume
@@ -58,23 +62,26 @@ class VolumeRecord(Record):
     deleting: bool
     provisioner: str
     chosen: bool
+    disk: NetworkDisk | None = None
 
     @property
     def made_here(self) -> bool:
-        """Check whether the built-in local provisioner created the volume."""
-        return self.provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER)
+        """Check whether a built-in provisioner created the volume."""
+        return self.provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER, SIMULATED_PROVISIONER)
 
 
 @frozen
 class ClassRecord(Record):
     """A cached StorageClass with its reclaim ``policy``.
 
-    ``options`` means that it has parameters or mount options.
+    ``options`` means that it has parameters or mount options. ``simulated`` is the kind of volume
+    that stands in for its provisioner's, or None.
     """
 
     storage_class: StorageClass
     policy: str
     options: bool
+    simulated: str | None = None
 
 
 def claim_record(claim: Object) -> ClaimRecord:
@@ -103,6 +110,7 @@ def volume_record(volume: Object) -> VolumeRecord:
         deleting="deletionTimestamp" in volume["metadata"],
         provisioner=annotations.get(PROVISIONED_BY, ""),
         chosen=BOUND_BY_CONTROLLER in annotations,
+        disk=network_disk(spec),
     )
 
 
@@ -110,4 +118,6 @@ def class_record(storage_class: Object) -> ClassRecord:
     """Build a StorageClass's cache record for provisioning."""
     policy = storage_class.get("reclaimPolicy") or "Delete"
     options = bool(storage_class.get("parameters") or storage_class.get("mountOptions"))
-    return ClassRecord(*identity(storage_class), project_class(storage_class), policy, options)
+    kind = (storage_class["metadata"].get("annotations") or {}).get(SIMULATED_VOLUMES)
+    projected = project_class(storage_class)
+    return ClassRecord(*identity(storage_class), projected, policy, options, kind)

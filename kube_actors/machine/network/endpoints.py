@@ -95,6 +95,9 @@ class Interface(ABC):
     def delay_to(self, target: "Interface | None") -> float | None:
         """Return the seconds that the next packet to a host takes, or None if it is lost."""
 
+    def note_refusal(self, to: Endpoint) -> None:  # noqa: B027
+        """Hear that nothing listens where a connection of this host has arrived."""
+
     def source_ip(self, destination: str) -> str:
         """Return the address from which this host sends to ``destination``."""
         if is_loopback(destination):

@@ -44,6 +44,9 @@ class Fabric:
             raise OutsideAddress(errno.ECONNREFUSED, text)
         return to
 
+    def note_refusal(self, source: "Host", to: Endpoint) -> None:
+        """Hear that nothing listens where a connection has arrived."""
+
     def delay_s(self, source: "Host", target: "Host") -> float | None:
         """Return the seconds that one packet takes, or None if it is lost."""
         return LATENCY_S
@@ -109,6 +112,10 @@ class Host(Interface):
         if self.find(to[0]) is self:
             return to
         return self.network.fabric.route(self, protocol, to) if self.is_powered else None
+
+    def note_refusal(self, to: Endpoint) -> None:
+        """Tell the fabric that nothing listens where a connection of this host has arrived."""
+        self.network.fabric.note_refusal(self, to)
 
     def find(self, ip: str) -> "Host | None":
         """Return the host that has an address now."""

@@ -176,6 +176,7 @@ class StreamSocket(Socket):
         if delay_s is None:
             self._retry_syn(attempt, routed)
         elif not isinstance(listener, StreamSocket) or listener._backlog is None:
+            self.host.note_refusal(routed)
             self.host.timers.after(delay_s, partial(self._fail, os_error(errno.ECONNREFUSED)))
         elif len(listener._backlog) > listener._backlog_max:
             self._retry_syn(attempt, routed)

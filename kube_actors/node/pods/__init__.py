@@ -14,6 +14,7 @@ from kube_actors.node.pods.host_paths import OWN_HOST_PATHS
 from kube_actors.node.pods.metrics import MEANINGS as POD_MEANINGS
 from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
+from kube_actors.node.pods.required_objects import missing_references, mounted_volumes
 from kube_actors.node.pods.worker import PodWorker
 
 __all__ = [
@@ -26,6 +27,8 @@ __all__ = [
     "PodEntry",
     "PodFaults",
     "PodWorkerMetrics",
+    "missing_references",
+    "mounted_volumes",
     "PodQueue",
     "PodWorker",
 ]

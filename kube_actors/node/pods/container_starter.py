@@ -34,7 +34,8 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem
 from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
-from kube_actors.node.probes import ProbeFailed, run_hook
+from kube_actors.node.pods.required_objects import missing_in_environment
+from kube_actors.node.probes import ProbeFailed, liveness_sees_start, run_hook
 from kube_actors.node.runtimes import (
     ContainerConfig,
     ImageSpec,
@@ -188,6 +189,10 @@ class ContainerStarter:
             real["oom_score_adj"] = oom_score_adj(pod, container, self._config.capacity)
             # Resolve the claims again: the kubelet may have restarted since mounting them.
             await self._volumes.find_claimed(entry, pod)
+        elif self._config.check_references:
+            objects = await self._referenced.objects(entry, references(container))
+            if missing := next(missing_in_environment(pod, container, objects), ""):
+                raise MissingReference(missing)
         role = next(role for each, role in roles(pod["spec"]) if each is container)
         return ContainerConfig(
             pod_uid=entry.uid,
@@ -210,6 +215,7 @@ class ContainerStarter:
             init=role is Role.INIT,
             of_job=role is Role.APP and runs_to_completion(pod),
             message_from_log=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
+            live_when_ready=liveness_sees_start(pod["spec"], container),
             **real,
         )
 

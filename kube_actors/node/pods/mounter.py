@@ -21,6 +21,7 @@ from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.host_paths import locate_host_path
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
+from kube_actors.node.pods.required_objects import missing_in_volumes, volume_references
 from kube_actors.node.pods.tokens import TokenUnavailable
 from kube_actors.node.runtimes import ExternalRuntime, MemoryVolume, Mount, RunsPrograms
 from kube_actors.node.volumes import (
@@ -119,6 +120,15 @@ class VolumeMounter:
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
         if wanted or empty:
             await anyio.to_thread.run_sync(_write, wanted, empty, group, self._for_owner)
+
+    async def require_sources(self, entry: PodEntry, pod: Object) -> None:
+        """Check that the ConfigMaps, Secrets and keys of a simulated pod's volumes exist.
+
+        Raises VolumeProblem or ReferencesUnavailable.
+        """
+        objects = await self._referenced.objects(entry, volume_references(pod))
+        if missing := next(missing_in_volumes(pod, objects), ""):
+            raise VolumeProblem(missing)
 
     async def _provide(self, programs: RunsPrograms, entry: PodEntry, pod: Object) -> None:
         files: dict[str, dict[str, tuple[bytes, int]]] = {}

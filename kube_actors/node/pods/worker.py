@@ -46,6 +46,7 @@ from kube_actors.node.lifecycle import (
 )
 from kube_actors.node.name_files import hostname_of
 from kube_actors.node.pods.allocator import Allocator
+from kube_actors.node.pods.attachments import Attachments
 from kube_actors.node.pods.container_starter import ContainerStarter
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
@@ -99,6 +100,7 @@ class PodWorker:
         self._prober = Prober(context)
         self._volumes = VolumeMounter(config, self._referenced)
         self._starter = ContainerStarter(context, self._patience, self._volumes, self._referenced)
+        self.attachments = Attachments(context)
         self._resizer = Resizer(context)
         self._shortcoming = ""
         self._halt: Eviction | None = None
@@ -314,6 +316,7 @@ class PodWorker:
             case StopSandbox():
                 await self._runtime.stop_sandbox(entry.uid, now)
                 self._addresses.release(entry.uid)
+                self.attachments.unmount(entry)
             case Reclaim():
                 await self._clean_up(entry)
             case Finish():
@@ -330,9 +333,13 @@ class PodWorker:
             else:
                 entry.ip = await self._addresses.assign(entry.uid, entry.namespace, entry.name)
             reason = "FailedMount"
+            if self._config.awaits_attachments and not self._runtime.uses_files:
+                await self.attachments.mount(entry, pod)
             if self._volumes.mounts_for(pod):
                 await self._volumes.write(entry, pod)
                 self._volumes.watch(entry, pod)
+            elif self._config.check_references:
+                await self._volumes.require_sources(entry, pod)
             entry.sandbox_problem = None
         except NoAddress as error:
             self._sandbox_failed(
@@ -467,6 +474,7 @@ class PodWorker:
             if sandbox.state is not SandboxState.STOPPED:
                 self._addresses.release(entry.uid)
         self._volumes.remove(entry)
+        self.attachments.unmount(entry)
 
     def _forget(self, entry: PodEntry) -> None:
         """Remove all of the kubelet's in-memory state for a pod."""

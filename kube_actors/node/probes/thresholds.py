@@ -65,6 +65,30 @@ def probe_of(container: dict[str, Any], kind: ProbeKind) -> ProbeSpec | None:
     )
 
 
+def liveness_sees_start(spec: dict[str, Any], container: dict[str, Any]) -> bool:
+    """Check whether a container's liveness probe must fail for as long as its program starts.
+
+    That holds if the probe asks what the readiness probe asks, or needs a port that the readiness
+    probe finds closed. In a pod without readiness probes, a slow start means that no port is open.
+    ``spec`` is the pod's.
+    """
+    if not (liveness := container.get("livenessProbe")):
+        return False
+    if not (readiness := container.get("readinessProbe")):
+        return not any(each.get("readinessProbe") for each in spec["containers"])
+    live, ready = _question(liveness, container), _question(readiness, container)
+    return live == ready or ready == ("tcpSocket", live[1], None)
+
+
+def _question(probe: dict[str, Any], container: dict[str, Any]) -> tuple[str, object, object]:
+    """Return a probe's handler, its port number, and its path, command or gRPC service."""
+    name = next((key for key in ("httpGet", "tcpSocket", "grpc") if probe.get(key)), "exec")
+    handler = probe.get(name) or {}
+    named = {port.get("name"): port["containerPort"] for port in container.get("ports") or ()}
+    port = handler.get("port") and named.get(handler["port"], handler["port"])
+    return name, port, handler.get("path") or handler.get("command") or handler.get("service")
+
+
 EAGER_S = 0.02
 
 

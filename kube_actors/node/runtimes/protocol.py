@@ -192,6 +192,7 @@ class ContainerConfig:
     - ``init``, ``of_job``: the container is expected to run to completion.
     - ``message_from_log``: on failure, the termination message defaults to the log's tail.
     - ``target``: the container whose processes this one can see.
+    - ``live_when_ready``: a simulated container fails its liveness probe until it is ready.
     """
 
     pod_uid: str
@@ -216,6 +217,7 @@ class ContainerConfig:
     limits: Limits = field(default=Limits())
     target: str = ""
     oom_score_adj: int = 0
+    live_when_ready: bool = False
 
 
 @frozen

@@ -5,6 +5,7 @@ from kube_actors.node.runtimes.simulated.script import (
     ANNOTATION_PREFIX,
     Script,
     Stage,
+    annotated,
     runs_to_completion,
 )
 from kube_actors.node.runtimes.simulated.session import SimulatedSession
@@ -18,6 +19,7 @@ __all__ = [
     "SimulatedRuntime",
     "SimulatedSession",
     "Stage",
+    "annotated",
     "runs_to_completion",
     "simulated_usage",
 ]

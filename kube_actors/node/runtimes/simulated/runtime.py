@@ -60,6 +60,7 @@ _ABSENT = ImageStatus(ImageState.ABSENT)
 class _Container:
     status: ContainerStatus
     script: Script
+    live_when_ready: bool
     ready_at: float = _INF
     overrides: dict[ProbeKind, bool] | None = None
 
@@ -180,7 +181,13 @@ class SimulatedRuntime:
         if container.overrides is not None and kind in container.overrides:
             return ScriptedProbe(container.overrides[kind], _INF, "simulated failure")
         if kind is ProbeKind.LIVENESS:
-            fails_at = container.status.started_at + container.script.unhealthy_after_s
+            started_at, live_s = container.status.started_at, container.script.live_after_s
+            live_at = started_at + (live_s or 0.0)
+            if live_s is None and container.live_when_ready:
+                live_at = container.ready_at
+            if started_at < live_at > now:
+                return ScriptedProbe(False, live_at, "simulated: still starting")
+            fails_at = started_at + container.script.unhealthy_after_s
             healthy = now < fails_at
             return ScriptedProbe(healthy, fails_at if healthy else _INF, "simulated failure")
         ready = now >= container.ready_at
@@ -286,7 +293,7 @@ class SimulatedRuntime:
         script = annotated(self._for_image(config.image), said)
         if script.run is None and (config.init or config.of_job):
             script = evolve(script, run=BRIEFLY)
-        container = _Container(status, script)
+        container = _Container(status, script, config.live_when_ready)
         pod.containers.append(container)
         self._containers[container_id] = container
         return container_id

@@ -3,9 +3,9 @@
 A script is the runtime's default or the one for the image's name. Pod annotations of the form
 ``simulate.kube-actors.dev/<field>`` override it. The fields are ``run-s: "5"``, ``exit-code: "1"``,
 ``ready-s: "2"``, ``start-s``, ``pull-s``, ``stop-s``, ``sandbox-s``, ``pull-failure: "true"``,
-``unhealthy-after-s``, ``exec-output: "text"`` and ``exec-exit-code``, and for init containers
-``init-run-s`` and ``init-exit-code``. The module is pure, apart from the random generator that
-callers pass in.
+``live-s``, ``unhealthy-after-s``, ``exec-output: "text"`` and ``exec-exit-code``, and for init
+containers ``init-run-s`` and ``init-exit-code``. The module is pure, apart from the random
+generator that callers pass in.
 """
 
 import math
@@ -48,6 +48,8 @@ class Script:
     - ``run``: how long it runs (inf: until stopped). It exits with ``exit_code``, or 1 on failure.
       If None, init, Job and hook containers exit quickly (``BRIEFLY``) and others never do.
     - ``ready``: the delay until startup and readiness probes pass; on failure they never do.
+    - ``live_after_s``: the delay until the liveness probe passes. If None, it is ``ready`` for a
+      probe that cannot pass before the readiness probe does, and 0 for others.
     - ``unhealthy_after_s``: the delay until the liveness probe fails.
     - ``login``: the ``user:password`` that a pod's pull secret needs for this image.
     - ``exec_output``, ``exec_exit_code``: the result of every exec session.
@@ -65,6 +67,7 @@ class Script:
     exec_output: str = ""
     exec_exit_code: int = 0
     login: str = field(default="", repr=False)
+    live_after_s: float | None = None
 
 
 _STAGES = {
@@ -101,6 +104,8 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
             script = evolve(script, exit_code=int(value))
         elif name == "exec-exit-code":
             script = evolve(script, exec_exit_code=int(value))
+        elif name == "live-s":
+            script = evolve(script, live_after_s=value)
         elif name == "unhealthy-after-s":
             script = evolve(script, unhealthy_after_s=value)
     return script
