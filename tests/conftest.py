@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from kube_actors.simulation import backend_options
 
@@ -22,6 +23,10 @@ settings.register_profile(
     "explore", deadline=None, max_examples=1000, suppress_health_check=_MACHINE
 )
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
+if settings.default.derandomize:
+    # Hypothesis also draws the constants of every module that is loaded. That costs each process
+    # seconds, and makes a test's examples depend on the tests that ran before. It has no setting.
+    providers._get_local_constants = lambda: providers._local_constants
 # No test may depend on what `kube-actors test` has kept from another.
 os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
 # matplotlib would keep its list of fonts in the home directory.
@@ -69,11 +74,13 @@ def pytest_collection():
     try:
         return (yield)
     finally:
+        gc.freeze()
+        gc.set_threshold(5000)  # As in a cluster that serves requests.
         gc.enable()
 
 
-@pytest.fixture(autouse=True, scope="module")
+@pytest.fixture(autouse=True)
 def freeze_heap():
-    """A seeded run begins with a full collection, which need not scan what other files loaded."""
+    """A seeded run begins with a full collection, which need not scan what other tests loaded."""
     gc.collect()
     gc.freeze()

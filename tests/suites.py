@@ -5,6 +5,7 @@ on Linux it is a failure in ``make test``, and under ``CI=true`` in the system t
 """
 
 import os
+import re
 import secrets
 import sys
 
@@ -19,6 +20,8 @@ ALLOWED_SKIPS = (
 )
 """Reasons for a system test to skip in CI. Each is a property of the kernel, not of the set-up."""
 
+_ONLY_SYSTEM = re.compile(rb"^pytestmark = .*pytest\.mark\.system\b", re.MULTILINE)
+
 # Workers inherit the variable, so they agree on it.
 FIRST_SEED = int(os.environ.setdefault("SOAK_SEED", str(secrets.randbelow(1 << 31))))
 
@@ -31,6 +34,14 @@ def first_seed() -> int:
 
 def pytest_report_header(config):
     return f"SOAK_SEED={FIRST_SEED}" if config.option.markexpr == "soak" else []
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Spare each worker of ``make test`` the import of the files that hold only system tests."""
+    is_short = config.option.markexpr == "not system and not soak"
+    if is_short and collection_path.match("test_*.py"):
+        return bool(_ONLY_SYSTEM.search(collection_path.read_bytes())) or None
+    return None
 
 
 def pytest_itemcollected(item):

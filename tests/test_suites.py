@@ -2,9 +2,11 @@
 
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from tests.suites import pytest_ignore_collect
 from tests.testing.suites import run_suite
 
 TESTS = """
@@ -41,6 +43,23 @@ def test_only_a_system_test_may_skip_and_in_ci_only_for_a_listed_reason(tmp_path
     assert failed in output
     assert "FAILED test_it.py::test_unmarked" in output
     assert ("no-such-program is not installed" in output) == bool(ci)
+
+
+@pytest.mark.parametrize(
+    ("line", "expression", "is_ignored"),
+    [
+        ("pytestmark = pytest.mark.system", "not system and not soak", True),
+        ("pytestmark = [a, pytest.mark.system('sh')]", "not system and not soak", True),
+        ("pytestmark = pytest.mark.system", "system and not soak", False),
+        ("pytestmark = pytest.mark.system", "", False),
+        ("class Test:\n    pytestmark = pytest.mark.system", "not system and not soak", False),
+        ("pytestmark = pytest.mark.anyio\n@pytest.mark.system", "not system and not soak", False),
+    ],
+)
+def test_the_short_suite_ignores_only_files_of_system_tests(tmp_path, line, expression, is_ignored):
+    (path := tmp_path / "test_it.py").write_text(f"import pytest\n{line}\n")
+    config = SimpleNamespace(option=SimpleNamespace(markexpr=expression))
+    assert pytest_ignore_collect(path, config) is (is_ignored or None)
 
 
 @pytest.mark.system
