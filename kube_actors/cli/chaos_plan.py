@@ -192,7 +192,13 @@ def _read_manifests(options: dict[str, Any]) -> list[Any]:
         raise ValueError("--values and --set configure a Helm chart, and -f names none")
     if not any(map(is_rendered, paths)):
         return read_manifest(paths)  # These remember their lines, for error messages.
-    return render(paths, namespace=options["namespace"], values=values, settings=settings)
+    return render(
+        paths,
+        namespace=options["namespace"],
+        values=values,
+        settings=settings,
+        warn=lambda text: echo(f"warning: {text}", err=True),
+    )
 
 
 def _read_cluster_file(path: Path | None) -> dict[str, Any]:

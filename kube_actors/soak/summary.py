@@ -53,8 +53,9 @@ def headline(
         parts.append(f"{short_name(subject, names)} was down for {length} under {under}")
         if others := len({row.weakness.subject for row in down}) - 1:
             parts.append(f"{others} more had an outage")
-    if failed := sum(result.violation is not None for result in results):
-        parts.append(f"{failed} of {len(results)} runs failed")
+    if failed := [result.violation.invariant for result in results if result.violation]:
+        checks = ", ".join(dict.fromkeys(failed))
+        parts.append(f"{len(failed)} of {len(results)} runs failed ({checks})")
     if unmeasured := len({name for result in results for name in result.unmeasured}):
         parts.append(f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured")
     if not is_complete:

@@ -1,9 +1,11 @@
 """Renders a Helm chart, a kustomization or plain manifests into the objects to install."""
 
+import os
 import re
 import shutil
 import subprocess
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -42,13 +44,14 @@ def render(
     values: Sequence[Path] = (),
     settings: Sequence[str] = (),
     installed: Sequence[Object] = (),
+    warn: Callable[[str], None] = lambda text: None,
 ) -> list[Object]:
     """Return the objects of a chart, a kustomization, a manifest, or a sequence of these.
 
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
     ``--set``. A chart sees the built-in kinds, and those of the CRDs that are ``installed``, that
-    precede it or that it brings.
+    precede it or that it brings. ``warn`` is told of each install hook that is left out.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
@@ -61,7 +64,12 @@ def render(
         for part in source:
             known = [*installed, *objects]
             objects += render(
-                part, namespace=namespace, values=values, settings=settings, installed=known
+                part,
+                namespace=namespace,
+                values=values,
+                settings=settings,
+                installed=known,
+                warn=warn,
             )
         return objects
     if chart := find_chart(source):
@@ -80,9 +88,14 @@ def render(
             "--include-crds",
             *options,
         ]
-        return in_install_order(
-            list(filter(_is_installed, _run_renderer(chart, "helm", arguments)))
-        )
+        objects = _run_renderer(chart, "helm", arguments)
+        if any(map(_is_removed, objects)):
+            with suppress(ValueError):  # The API's rejection of the object says more.
+                objects = _render_online(chart, arguments, [*installed, *chart_crds, *objects])
+        for obj in (obj for obj in objects if _hooks(obj) & _INSTALL_HOOKS):
+            if not _is_installed(obj):
+                warn(f"the hook {obj['kind'].lower()}/{obj['metadata'].get('name')} does not run")
+        return in_install_order(list(filter(_is_installed, objects)))
     if folder := _find_folder(source, _KUSTOMIZATIONS):
         if not shutil.which("kubectl") and shutil.which("kustomize"):
             return in_install_order(
@@ -147,6 +160,27 @@ def _api_versions(objects: Sequence[Object]) -> list[str]:
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
 
 
+def _is_removed(obj: Object) -> bool:
+    """Check whether an object is of a built-in group, in a version that is no longer served."""
+    served = {kind.api_version for kind in BUILTIN.all()}
+    groups = {"extensions", *(name.rpartition("/")[0] for name in served)}
+    version = str(obj.get("apiVersion"))
+    return version.rpartition("/")[0] in groups and version not in served
+
+
+def _render_online(chart: Path, arguments: Sequence[str], known: Sequence[Object]) -> list[Object]:
+    """Render a chart against an API server, since offline Helm believes in every old version."""
+    from kube_actors.operators.deployment.empty_cluster import discovery, serving
+
+    resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
+    resources += [(*pair, f"{pair[1].lower()}s") for obj in known for pair in defined_kinds(obj)]
+    documents = discovery(list(dict.fromkeys(resources)), _KUBE_VERSION)
+    with serving(documents) as url, tempfile.TemporaryDirectory() as cache:
+        online = ["--validate", "--disable-openapi-validation", f"--kube-apiserver={url}"]
+        online += [f"--kubeconfig={os.devnull}", "--kube-context="]
+        return _run_renderer(chart, "helm", [*arguments, *online], KUBECACHEDIR=cache)
+
+
 def _chart_crds(chart: Path) -> list[Object]:
     """Return the CRDs in the crds/ of a chart and its subcharts."""
     output = _output(chart, "helm", ["show", "crds", str(chart.absolute())])
@@ -169,16 +203,18 @@ def _release_name(chart: Path) -> str:
     return str(name or "operator").lower().replace("_", "-")
 
 
+def _hooks(obj: Object) -> set[str]:
+    annotations = (obj.get("metadata") or {}).get("annotations") or {}
+    return {*map(str.strip, str(annotations.get("helm.sh/hook") or "").split(","))} - {""}
+
+
 def _is_installed(obj: Object) -> bool:
     """Leave out tests, hooks of other operations, and hook pods, which would only be simulated."""
-    annotations = (obj.get("metadata") or {}).get("annotations") or {}
-    if not (hooks := annotations.get("helm.sh/hook")):
-        return True
-    at_install = _INSTALL_HOOKS.intersection(map(str.strip, str(hooks).split(",")))
-    return bool(at_install) and obj["kind"] not in ("Job", "Pod")
+    hooks = _hooks(obj)
+    return not hooks or (bool(hooks & _INSTALL_HOOKS) and obj["kind"] not in ("Job", "Pod"))
 
 
-def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
+def _output(source: Path, program: str, arguments: Sequence[str], **env: str) -> bytes:
     """Run a renderer and return its stdout. Raises ValueError if it is missing, fails or hangs."""
     name = f"`{program} {arguments[0]}`"
     if not shutil.which(program):
@@ -193,6 +229,7 @@ def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
             capture_output=True,
             timeout=_TIMEOUT_S,
             check=False,
+            env=os.environ | env,
         )
     except subprocess.TimeoutExpired:
         raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
@@ -203,11 +240,11 @@ def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
     return process.stdout
 
 
-def _run_renderer(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
+def _run_renderer(source: Path, program: str, arguments: Sequence[str], **env: str) -> list[Object]:
     """Return the objects that a renderer prints. Raises ValueError if it fails or prints none."""
     name = f"`{program} {arguments[0]}`"
     try:
-        objects = parse_manifest(_output(source, program, arguments))
+        objects = parse_manifest(_output(source, program, arguments, **env))
     except MalformedManifest as error:
         raise ValueError(f"{source}: in the output of {name}: {error}") from None
     if not objects:

@@ -1,0 +1,66 @@
+"""An API server on the loopback interface that has kinds but no objects, for Helm to ask."""
+
+import json
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+Resource = tuple[str, str, str]
+"""The API version, kind and plural of a resource."""
+
+
+def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
+    """Return the discovery documents by path. ``version`` is Kubernetes', such as 1.36.0."""
+    major, minor, _ = version.split(".")
+    groups: dict[str, list[dict[str, str]]] = {}
+    documents: dict[str, Any] = {
+        "/version": {"major": major, "minor": minor, "gitVersion": f"v{version}"},
+        "/api": {"kind": "APIVersions", "versions": ["v1"]},
+    }
+    for api_version, kind, plural in resources:
+        group, _, name = api_version.rpartition("/")
+        if (path := f"/apis/{api_version}" if group else f"/api/{name}") not in documents:
+            listing = {"kind": "APIResourceList", "groupVersion": api_version, "resources": []}
+            documents[path] = listing
+            groups.setdefault(group, []).append({"groupVersion": api_version, "version": name})
+        # The scope decides only the path of a request, and every object is missing.
+        resource = {"name": plural, "kind": kind, "namespaced": True, "verbs": ["get", "list"]}
+        documents[path]["resources"].append(resource)
+    listed = [
+        {"name": group, "versions": versions, "preferredVersion": versions[0]}
+        for group, versions in groups.items()
+        if group
+    ]
+    return documents | {"/apis": {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}}
+
+
+@contextmanager
+def serving(documents: dict[str, Any]) -> Iterator[str]:
+    """Serve the documents, and 404 for any other path. Yields the URL."""
+    missing = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound"}
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            found = documents.get(self.path.partition("?")[0])
+            self.send_response(200 if found else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(found or missing | {"code": 404}).encode())
+
+        def log_message(self, format: str, *args: Any) -> None:
+            pass
+
+    class Server(ThreadingHTTPServer):
+        daemon_threads = False  # A thread that is left would rule out forked runs.
+        request_queue_size = 128
+
+    with Server(("127.0.0.1", 0), Handler) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.05,))
+        thread.start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+            thread.join()
