@@ -69,7 +69,9 @@ def headline(
     text = f"no outage in {len(results)} run{'s' * (len(results) != 1)}"
     if weak := len({row.weakness.subject for row in rows if row.weakness.under}):
         text += f"; {weak} Service{' has' if weak == 1 else 's have'} lesser weaknesses"
-    return text, True
+    if warnings := sum(row.weakness.kind == "warning" for row in rows):
+        text += f"; {warnings} warning{'s' * (warnings != 1)} about a real cluster"
+    return text, not warnings
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:

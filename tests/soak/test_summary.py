@@ -5,6 +5,7 @@ from attrs import evolve
 from kube_actors import faults, soak
 from kube_actors.simulation.report.templates import round_up, ticks
 from kube_actors.soak.events import event_lines
+from kube_actors.soak.result import Hazard, Result
 from kube_actors.soak.traffic import Traffic
 from tests.soak.test_verdict import app, plan_of
 
@@ -32,6 +33,9 @@ def test_an_outage_that_breaks_no_limit_is_the_headline(tmp_path):
 
     quiet = evolve(result, traffic={"service/default/a": Traffic.of((), 9, 1, {})})
     assert soak.headline([quiet], []) == ("no outage in 1 run", True)
+    warned = soak.worst_rows([Result(0, hazards=[Hazard("job/default/a", "no Secret", "")])])
+    text = "no outage in 1 run; 1 warning about a real cluster"
+    assert soak.headline([quiet], warned) == (text, False)
     for unknown in (evolve(quiet, unmeasured={"service/n/b": "?"}), evolve(quiet, injected=[])):
         assert not soak.headline([unknown], [])[1]
     assert not soak.headline([quiet], [], is_complete=False)[1]
