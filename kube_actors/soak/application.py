@@ -1,5 +1,6 @@
 """The application under test, as its API objects describe it. Pure."""
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -21,6 +22,14 @@ class PodState(NamedTuple):
     node: str
     state: str
     message: str = ""
+
+
+class Webhook(NamedTuple):
+    """An admission webhook: its configuration, the Service that it calls or "", and its policy."""
+
+    owner: str
+    service: str
+    failure_policy: str
 
 
 @frozen
@@ -49,6 +58,34 @@ class Workload:
         return template
 
     @property
+    def replicas(self) -> int:
+        """The number of pods that it should have."""
+        scheduled = self.object.get("status", {}).get("desiredNumberScheduled", 1)
+        return int(self.object["spec"].get("replicas", scheduled))
+
+    @property
+    def ports(self) -> set[int]:
+        """The ports that its containers declare."""
+        containers = self.template["spec"]["containers"]
+        return {port["containerPort"] for found in containers for port in found.get("ports", ())}
+
+    @property
+    def strategy(self) -> Object:
+        """Its ``strategy`` or ``updateStrategy``; empty if it has neither."""
+        spec = self.object["spec"]
+        strategy: Object = spec.get("strategy") or spec.get("updateStrategy", {})
+        return strategy
+
+    @property
+    def unavailable(self) -> int:
+        """Its ``maxUnavailable`` as a number of pods; 0 if it has none."""
+        allowed = self.strategy.get("rollingUpdate", {}).get("maxUnavailable", 0)
+        if isinstance(allowed, int):
+            return allowed
+        share = int(allowed.removesuffix("%")) * self.replicas / 100
+        return math.ceil(share) if self.kind == "DaemonSet" else math.floor(share)
+
+    @property
     def selector(self) -> str:
         """The target selector of its pods."""
         if self.kind == "Pod":
@@ -71,6 +108,7 @@ class Application:
         zones: The zone of each node, or "", by ``node/NAME``.
         leaders: The pods that hold a Lease.
         specs: The spec of each Service, by name.
+        webhooks: The admission webhooks, by name.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
@@ -78,19 +116,22 @@ class Application:
     zones: Mapping[str, str] = Factory(dict)
     leaders: tuple[str, ...] = ()
     specs: Mapping[str, Object] = Factory(dict)
+    webhooks: Mapping[str, Webhook] = Factory(dict)
 
     @classmethod
-    def of(cls, objects: Objects) -> "Application":
-        """Describe the application that consists of these objects."""
+    def of(cls, objects: Objects, *, with_empty: bool = False) -> "Application":
+        """Describe these objects; ``with_empty``, also the workloads that have no pod."""
         pods = pods_by_workload(objects)
         workloads = {
-            name_of(obj): _describe(obj, pods[name_of(obj)], objects)
+            name_of(obj): _describe(obj, pods.get(name_of(obj), ()), objects)
             for obj in sorted(_workloads(objects), key=name_of)
-            if name_of(obj) in pods
+            if with_empty or name_of(obj) in pods
         }
         services = {
             name_of(service): tuple(
-                name for name, found in workloads.items() if _selects(service, found.pods)
+                name
+                for name, found in workloads.items()
+                if _selects(service, found.pods or [_as_pod(found)])
             )
             for service in sorted(objects.get("services", ()), key=name_of)
             if service["spec"].get("selector")
@@ -102,7 +143,9 @@ class Application:
         leaders = [pod for pod in objects.get("pods", ()) if pod["metadata"]["name"] in holders]
         specs = {name_of(service): service["spec"] for service in objects.get("services", ())}
         zones = dict(sorted(zones.items()))
-        return cls(workloads, services, zones, tuple(map(name_of, leaders)), specs)
+        return cls(
+            workloads, services, zones, tuple(map(name_of, leaders)), specs, _webhooks(objects)
+        )
 
     def spec_of(self, subject: str) -> Object:
         """Return the spec of a Service, or of a probe's Service; for a workload, an empty one."""
@@ -138,6 +181,22 @@ def _selects(obj: Object, pods: Sequence[Object]) -> bool:
     return any(
         pod["metadata"]["namespace"] == namespace and selector.matches(_labels(pod)) for pod in pods
     )
+
+
+def _as_pod(workload: Workload) -> Object:
+    return {"metadata": {**workload.object["metadata"], "labels": _labels(workload.template)}}
+
+
+def _webhooks(objects: Objects) -> dict[str, Webhook]:
+    found = {}
+    for kind in ("mutating", "validating"):
+        for obj in objects.get(f"{kind}webhookconfigurations", ()):
+            for hook in obj.get("webhooks") or ():
+                service = hook["clientConfig"].get("service")
+                target = f"service/{service['namespace']}/{service['name']}" if service else ""
+                owner = f"the {obj['kind']} {obj['metadata']['name']}"
+                found[hook["name"]] = Webhook(owner, target, hook["failurePolicy"])
+    return found
 
 
 def _without_selector(

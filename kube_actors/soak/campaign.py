@@ -13,6 +13,7 @@ from kube_actors.faults import Schedule
 from kube_actors.simulation import Lost, run_in_order
 from kube_actors.simulation.runner import Forks
 from kube_actors.soak.experiments import Experiment, sweep
+from kube_actors.soak.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.soak.plan import Plan
 from kube_actors.soak.remedies import Remedy, as_written, patched
 from kube_actors.soak.result import Result
@@ -46,23 +47,38 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
         map(callable, plan.cluster.get("images", {}).values())
     )
 
-    def make_run(schedule: Schedule) -> ChaosRun:
-        return ChaosRun(evolve(plan, schedule=schedule), seed, may_lose_pods=True)
+    def make_run(experiment: Experiment) -> ChaosRun:
+        return ChaosRun(plan, seed, may_lose_pods=True, experiment=experiment)
 
-    with Forks(partial(make_run, Schedule()), () if has_processes else (0,)) as forks:
+    with Forks(partial(make_run, _BASELINE), () if has_processes else (0,)) as forks:
 
         def run(experiment: Experiment) -> Result:
-            schedule = experiment.schedule
-            result = forks.fork(schedule) or make_run(schedule).execute()
-            result = evolve(result, group=experiment.group)
-            return repeated(plan, result, lambda: make_run(schedule).execute())
+            result = forks.fork(experiment) or make_run(experiment).execute()
+            return repeated(plan, result, lambda: make_run(experiment).execute())
 
         yield (baseline := run(_BASELINE))
         if baseline.violation:
             return
-        experiments = sweep(plan, baseline.application, baseline.scripted, baseline.real_pod_faults)
-        wanted = (found for found in experiments if not groups or found.group in groups)
-        yield from _run_all(run, wanted, jobs)
+        app, inside = baseline.application, baseline.real_pod_faults
+        # Real pods would not move in the same way again.
+        follows_moves = not plan.real_time and (not groups or MOVED in groups)
+        first = [
+            found
+            for found in sweep(plan, app, baseline.scripted, inside, seed)
+            if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
+        ]
+        done = [baseline]
+        stages: list[Callable[[], list[Experiment]]] = [lambda: first]
+        if follows_moves:
+            stages += [
+                partial(more_rollouts, plan, done),
+                partial(kills_after_moves, plan, done, groups),
+            ]
+        for stage in stages:
+            with closing(_run_all(run, stage(), jobs)) as results:
+                for result in results:
+                    done.append(result)
+                    yield result
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:

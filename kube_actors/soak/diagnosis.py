@@ -1,41 +1,49 @@
-"""Explains what a run cost each Service, from the requests and pod states that it saw. Pure."""
+"""Finds the weaknesses that a run has shown: in requests, redundancy, drains and rollouts. Pure."""
 
-from collections import Counter
+import math
 from collections.abc import Iterator, Sequence
-from typing import Final, Literal, NamedTuple
+from itertools import pairwise
+from typing import Final, NamedTuple
 
-from kube_actors.faults import parse_selectors
 from kube_actors.soak import remedies
 from kube_actors.soak.application import (
     READY,
-    STARTING,
     TERMINATING,
-    UNSCHEDULABLE,
-    PodState,
+    Application,
+    Objects,
     Workload,
+    pods_by_workload,
+    state_of,
 )
+from kube_actors.soak.attribution import label, victims
+from kube_actors.soak.obstacles import Obstacle, budget_terms, fields, obstacles_of
+from kube_actors.soak.outage_causes import (
+    FOR_EVER,
+    Cause,
+    Incident,
+    Kind,
+    describe_state,
+    strategy_of,
+    together,
+    toleration,
+)
+from kube_actors.soak.redundancy import majority
 from kube_actors.soak.remedies import Remedy
 from kube_actors.soak.result import Hit, Result
-from kube_actors.soak.traffic import (
-    NO_ENDPOINT,
-    NODE_DOWN,
-    NOT_LISTENING,
-    STOPPED,
-    Traffic,
-    seconds,
-)
+from kube_actors.soak.signals import SCHEDULING, Timeline, count_ready, read_signals
+from kube_actors.soak.traffic import seconds
 
-Kind = Literal[
-    "outage", "strategy", "stop", "start", "drain", "rollout", "errors", "unmeasured", "warning"
-]
-_OUTAGE_MIN_S: Final = 1.05
-"""A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
-_GRACEFUL: Final = ("rollout-restart", "drain")
-_SAMPLES: Final = 20
+_SHORT_MIN_S: Final = 2.0
+_SLOW_STOP_S: Final = 100.0
+_EVICTION_S: Final = 360.0
+"""By default, the pods of a lost node are replaced after 50 + 300 s."""
 
 
 class Weakness(NamedTuple):
-    """One way in which a run hurt ``subject``: a Service, a probe or a workload."""
+    """One way in which a run hurt ``subject``: a Service, a probe or a workload.
+
+    ``signals`` identifies the cluster's reports that ``cause`` quotes, if one fault led to them.
+    """
 
     subject: str
     kind: Kind
@@ -44,228 +52,241 @@ class Weakness(NamedTuple):
     remedy: Remedy = Remedy()
     outage_s: float = 0.0
     failed: int = 0
+    signals: tuple[str, ...] = ()
 
 
 def diagnose(result: Result) -> Iterator[Weakness]:
-    """Yield the weaknesses that a run has shown."""
-    for subject, traffic in result.traffic.items():
-        if traffic.failed:
-            yield _Incident(result, subject, traffic).explain()
-    for name, holdup in result.holdups.items():
-        # A combination may end a drain early, or hold it up with another fault.
-        if holdup.refusal and len(result.hits) == 1:
-            yield Weakness(_subject(result, name), "drain", holdup.drain, *_blocked(result, name))
-    for name in result.unfinished:
-        waiting = [pod for pod in result.pods[name][-1][1] if pod.state != READY]
-        cause, remedy = "the rollout did not finish", Remedy()
-        if waiting:
-            cause += f": a pod is {describe_state(waiting[0])}"
-        if waiting and waiting[0].state == UNSCHEDULABLE:
-            remedy = remedies.roll(result.application.workloads[name], unavailable=1)
-        yield Weakness(_subject(result, name), "rollout", "rollout-restart", cause, remedy)
+    """Yield the weaknesses that a run has shown. No remedy is one that the manifests follow."""
+    found = [_of_requests(result, name) for name, each in result.traffic.items() if each.failed]
+    for name, workload in result.application.workloads.items():
+        if name in result.pods and result.hits:
+            found += (weakness for check in _CHECKS for weakness in check(result, workload))
+    for weakness in found:
+        yield weakness._replace(
+            remedy=remedies.unless_followed(weakness.remedy, result.application)
+        )
 
 
-def describe_state(pod: PodState) -> str:
-    """Complete the sentence "the pod is …"."""
-    state = f"in {pod.state}" if pod.state[0].isupper() else pod.state
-    return f"{state} ({pod.message})" if pod.message and "BackOff" not in state else state
+def why_not_ready(name: str, result: Result, objects: Objects, epoch_s: float) -> str:
+    """Quote what the cluster says about a workload that is not ready, or return "".
+
+    If it is a Service, that of its workloads. ``epoch_s`` is the Unix time of the run's time 0.
+    """
+    app = Application.of(objects, with_empty=True)
+    current = pods_by_workload(objects)
+    pods: dict[str, Timeline] = {
+        each: result.pods.get(each) or [(0.0, tuple(map(state_of, current.get(each, ()))))]
+        for each in app.workloads
+    }
+    signals = read_signals(objects, pods, epoch_s)
+    short = {each for each, found in app.workloads.items() if len(found.pods) < found.replicas}
+    signals = [s for s in signals if s.reason != "FailedCreate" or s.workload in short]
+    found = obstacles_of(signals, app, app.services.get(name, (name,)), math.inf)
+    hooks = (app.webhooks[each.key] for each in found if each.key in app.webhooks)
+    servers = {each for hook in hooks for each in app.services.get(hook.service, ())}
+    # The trouble of a webhook's own pods comes first, since the others follow from it.
+    root = obstacles_of(signals, app, servers - {name}, math.inf)
+    found = [*root, *(each for each in found if each.key not in {cause.key for cause in root})]
+    # The violation already has the state of a pod.
+    states = {SCHEDULING, *(pod.state for each in pods.values() for pod in each[-1][1])}
+    shown = [
+        each for each in found if each.signal.workload == name and each.signal.reason in states
+    ]
+    texts = (each.settings if each in shown else each.text for each in found)
+    advice = [f"remedy: {each.advice}" for each in found if each.advice]
+    return "; ".join(filter(None, [*texts, *advice[:1]]))
+
+
+def _sole_fault(result: Result) -> Hit | None:
+    """Return the one fault that a run tries. In the sweep, those before it only move pods."""
+    is_sole = len(result.hits) == 1 or (result.hits and result.group)
+    return result.hits[-1] if is_sole and not result.is_preparation else None
 
 
 def _subject(result: Result, workload: str) -> str:
     served = (name for name, traffic in result.traffic.items() if workload in traffic.workloads)
-    return next(served, workload)
+    behind = (name for name, each in result.application.services.items() if workload in each)
+    return next(served, None) or next(behind, workload)
 
 
-def _blocked(result: Result, name: str) -> tuple[str, Remedy]:
-    budgets, holdup = result.application.workloads[name].budgets, result.holdups[name]
-    if len(budgets) > 1:
-        return f"{len(budgets)} budgets select its pods", Remedy("keep one budget")
-    if budgets and not budgets[0]["status"].get("disruptionsAllowed"):
-        return "its budget allows no disruption", remedies.allow_disruption(budgets[0])
-    waiting = [pod for pod in result.pods_at((name,), result.hits[0].end_s) if pod.state != READY]
-    why = f"a replacement is {describe_state(waiting[0])}" if waiting else holdup.refusal
-    return f"the drain still waited after {seconds(holdup.duration_s)}: {why}", Remedy()
+def _weakness(
+    result: Result, workload: Workload, cause: Cause, quoted: Sequence[Obstacle] = ()
+) -> Weakness:
+    hit = _sole_fault(result)
+    under = label(result, (workload.name,), [*cause.earlier, hit] if hit else result.hits)
+    subject, keys = _subject(result, workload.name), tuple(found.key for found in quoted)
+    return Weakness(subject, cause.kind, under, cause.text, cause.remedy, signals=keys)
 
 
-class _Incident:
-    """The failed requests of one subject in one run, and the fault that they followed."""
-
-    def __init__(self, result: Result, subject: str, traffic: Traffic) -> None:
-        self._result, self._subject, self._traffic = result, subject, traffic
-        self._workloads = [result.application.workloads[name] for name in traffic.workloads]
-        # If the old pod is gone before the new one starts, no preStop hook closes the gap.
-        has_gap = any(
-            _stops_all(w) or (len(w.pods) == 1 and w.kind != "Deployment") for w in self._workloads
-        )
-        self._replicas = sum(len(workload.pods) for workload in self._workloads)
-        self._selects_one = traffic.endpoints == 1 < self._replicas
-        self._is_outage = traffic.outage_s > (0 if has_gap or self._selects_one else _OUTAGE_MIN_S)
-        self._reasons = traffic.outage_reasons if self._is_outage else traffic.reasons
-        span: tuple[float, float] = (min(traffic.failures), max(traffic.failures) + 1)
-        self._begin_s, self._end_s = traffic.worst if self._is_outage else span
-        earlier = [hit for hit in result.hits if hit.begin_s <= self._end_s]
-        direct = [hit for hit in earlier if self._victims(hit)]
-        self._hits = self._current(direct) if direct else self._current(earlier)
-        if not any(hit.end_s >= self._begin_s or not hit.fault.spec.lasting for hit in self._hits):
-            self._hits = self._current(earlier)
-
-    def _current(self, hits: Sequence[Hit]) -> list[Hit]:
-        """Return the faults that overlap the incident, or else the last to end before it."""
-        overlapping = [hit for hit in hits if hit.end_s >= self._begin_s - 1]
-        return overlapping or sorted(hits, key=lambda hit: hit.end_s)[-1:]
-
-    def _pods(self, time_s: float) -> list[PodState]:
-        return self._result.pods_at(self._traffic.workloads, time_s)
-
-    def _victims(self, hit: Hit) -> list[PodState]:
-        whole = set(self._traffic.workloads) & set(hit.targets)
-        pods = self._pods(hit.begin_s)
-        return [pod for pod in pods if whole or pod.name in hit.targets or pod.node in hit.targets]
-
-    def explain(self) -> Weakness:
-        """Return the cause and the remedy."""
-        under = " + ".join(dict.fromkeys(map(self._label, self._hits))) or "no fault"
-        found = self._explain_outage() if self._is_outage and self._hits else None
-        kind, cause, remedy = found or self._explain_requests()
-        figures = (self._traffic.outage_s, self._traffic.failed)
-        return Weakness(self._subject, kind, under, cause, remedy, *figures)
-
-    def _label(self, hit: Hit) -> str:
-        """Name a fault briefly: the row already says whose pods it hit."""
-        zones, name = self._result.application.zones, hit.fault.name
-        if not zones.keys() & set(hit.targets) and self._victims(hit):
-            return name
-        zone = zones.get(hit.targets[0]) if len(hit.targets) > 1 else ""
-        if zone and set(hit.targets) == {node for node in zones if zones[node] == zone}:
-            return f"{name} zone {zone}"
-        return f"{name} {','.join(getattr(hit.fault, 'targets', ()))}".strip()
-
-    def _explain_outage(self) -> tuple[Kind, str, Remedy] | None:
-        """Say why no pod was left. None if the pods were there, and failed the requests."""
-        first, zones = self._hits[0], self._result.application.zones
-        pods = [pod for pod in self._pods(first.begin_s) if pod.state != TERMINATING]
-        reason = self._reasons.most_common(1)[0][0]
-        if not (pods and self._victims(first)) or reason == NOT_LISTENING or "got" in reason:
-            return None
-        workload, nodes = self._workloads[0], {pod.node for pod in pods}
-        hit_nodes = {name for hit in self._hits for name in hit.targets} & zones.keys()
-        kind: Kind = "outage"
-        if self._selects_one:
-            return kind, f"it selects 1 of {self._replicas} pods", Remedy()
-        if hit_nodes == zones.keys():
-            cause, remedy = "every node was hit", Remedy()
-        elif (
-            first.fault.name == "rollout-restart" and len(self._hits) == 1 and _stops_all(workload)
-        ):
-            kind, cause = "strategy", "its strategy stops every pod before a new one is ready"
-            remedy = remedies.roll(workload, unavailable=0)
-        elif _hits_every_replica(first):
-            return None
-        elif self._replicas == 1:
-            cause, remedy = "1 replica", remedies.add_replica(workload)
-        elif [hit.fault.name for hit in self._hits].count("drain") > 1 and not workload.budgets:
-            cause, remedy = "no budget limits the drains", Remedy("add a PodDisruptionBudget")
-        elif len(self._hits) > 1 or not nodes <= hit_nodes:
-            return None
-        elif len(hit_nodes) == 1:
-            cause, remedy = (
-                f"{len(pods)} replicas on one node",
-                remedies.spread(workload, zones=False),
-            )
-        elif len(names := {zones[node] for node in hit_nodes}) == 1 and all(names):
-            cause, remedy = (
-                f"{len(pods)} replicas in one zone",
-                remedies.spread(workload, zones=True),
-            )
-        else:
-            cause, remedy = f"the nodes of all {len(pods)} replicas were hit", Remedy()
-        return kind, "; ".join([cause, *self._delays(workload)]), remedy
-
-    def _delays(self, workload: Workload) -> list[str]:
-        """Return, in order, what the pods waited for during at least a tenth of the outage."""
-        step_s = (self._end_s - self._begin_s) / _SAMPLES
-        times = (self._begin_s + (index + 0.5) * step_s for index in range(_SAMPLES))
-        counts = Counter(self._delay_at(workload, time_s) for time_s in times)
-        return [text for text, count in counts.items() if text and count >= _SAMPLES / 10]
-
-    def _delay_at(self, workload: Workload, time_s: float) -> str:
-        active = [hit for hit in self._hits if hit.begin_s <= time_s < hit.end_s]
-        lost = {name for hit in active if hit.fault.name not in _GRACEFUL for name in hit.targets}
-        pods = self._pods(time_s)
-        if not pods or (workload.kind == "Pod" and pods[0].state == TERMINATING):
-            return "nothing replaces its pod"
-        pod = min(pods, key=lambda found: found.state == TERMINATING)
-        if pod.state == TERMINATING:
-            return "not replaced until its node returns" if pod.node in lost else "slow to stop"
-        if pod.state == STARTING and pod.node in lost:
-            return _toleration(workload)
-        if pod.state == STARTING:
-            return "not ready" if pod.name in lost else "waits to become ready"
-        return "" if pod.state == READY else describe_state(pod)
-
-    def _explain_requests(self) -> tuple[Kind, str, Remedy]:
-        traffic = self._traffic
-        reason, count = self._reasons.most_common(1)[0]
-        cause = f"{count:,} of {traffic.sent:,} requests {reason}"
-        if not self._subject.startswith("service/"):
-            cause = "no pod was ready and reachable"
-        if not self._workloads:
-            return "errors", cause, Remedy()
-        workload = self._workloads[0]
-        is_graceful = self._hits and all(hit.fault.name in _GRACEFUL for hit in self._hits)
-        containers = workload.template["spec"]["containers"]
-        has_probe = any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
-        spec = self._result.application.spec_of(self._subject)
-        if spec.get("publishNotReadyAddresses") and reason in (STOPPED, NOT_LISTENING):
-            remedy = Remedy("give its clients a Service without publishNotReadyAddresses")
-            return "errors", f"{cause}: it publishes pods that are not ready", remedy
-        # A server that closes its port at SIGTERM may go on running for a while.
-        if is_graceful and (reason == STOPPED or (reason == NOT_LISTENING and has_probe)):
-            cause += _assumption(workload, self._result.scripted)
-            return "stop", cause, remedies.sleep_before_stop(workload)
-        if reason == NOT_LISTENING and not has_probe:
-            return "start", cause, remedies.probe_readiness(workload)
-        if reason == NO_ENDPOINT and self._is_outage:
-            cause = "; ".join([cause, *self._delays(workload)])
-        if reason == NODE_DOWN and not self._is_outage:
-            cause += f", over {seconds(len(traffic.failures))}"
-        can_retry = reason in (NODE_DOWN, STOPPED) and not self._is_outage
-        return "errors", cause, Remedy("retry in its clients" if can_retry else "")
+def _of_requests(result: Result, subject: str) -> Weakness:
+    incident, app = Incident(result, subject), result.application
+    kind, text, remedy, earlier = incident.explain()
+    under = label(result, incident.names, [*earlier, *incident.hits])
+    is_sole, traffic = _sole_fault(result) is not None, incident.traffic
+    for name, hook in app.webhooks.items() if is_sole and incident.is_outage else ():
+        if hook.service == subject and hook.failure_policy == "Fail":
+            text += f"; meanwhile its webhook {name} rejects requests (failurePolicy: Fail)"
+    keys = tuple(found.key for found in incident.obstacles if is_sole)
+    return Weakness(subject, kind, under, text, remedy, traffic.outage_s, traffic.failed, keys)
 
 
-def _assumption(workload: Workload, scripted: set[str]) -> str:
-    """Say what a lost request takes for granted about a program that did not run."""
-    containers = [
-        found for found in workload.pods[0]["spec"]["containers"] if found["image"] in scripted
+def _is_stuck(result: Result, workload: Workload) -> bool:
+    """Check whether a workload still lacked pods when the run gave up on its recovery."""
+    gave_up = result.violation is not None and result.violation.invariant == "recovery"
+    return gave_up and count_ready(result.pods[workload.name][-1][1]) < workload.replicas
+
+
+def _blocked_replacements(result: Result, workload: Workload) -> Iterator[Weakness]:
+    """Yield what kept pods from being replaced after one fault, or for good after several."""
+    hit, is_stuck = _sole_fault(result), _is_stuck(result, workload)
+    if not (hit or is_stuck) or workload.name in result.unfinished:
+        return
+    begin_s = hit.begin_s if hit else result.end_s
+    for found in obstacles_of(result.signals, result.application, [workload.name], begin_s):
+        has_ended = found.signal.end_s < math.inf
+        is_expected = found.is_intended or found.signal.reason.endswith("BackOff")
+        if is_stuck or (has_ended and not is_expected):
+            wait = seconds(min(found.signal.end_s, result.end_s) - found.signal.begin_s)
+            text = "it did not recover" if is_stuck else f"a replacement was held up for {wait}"
+            cause = Cause("blocked", f"{text}: {found.text}", Remedy(found.advice))
+            yield _weakness(result, workload, cause, [found])
+
+
+def _stranded_pods(result: Result, workload: Workload) -> Iterator[Weakness]:
+    """Yield a Deployment that left one of several pods on a dead node, past the usual eviction."""
+    hit = _sole_fault(result)
+    if not hit or hit.end_s - hit.begin_s < _EVICTION_S or workload.kind != "Deployment":
+        return
+    pods = result.pods_at((workload.name,), hit.end_s)
+    left = [pod for pod in pods if pod.node in hit.targets and pod.state != TERMINATING]
+    if left and 0 < count_ready(pods) < workload.replicas and (why := toleration(workload)):
+        text = f"a pod was not replaced while its node was away: it {why}"
+        verb = "set" if why == FOR_EVER else "lower"
+        cause = Cause("blocked", text, Remedy(f"{verb} tolerationSeconds in its tolerations"))
+        yield _weakness(result, workload, cause)._replace(signals=("tolerations",))
+
+
+def _time_below_s(result: Result, workloads: Sequence[str], count: int, begin_s: float) -> float:
+    """Return for how long, from ``begin_s``, the workloads had fewer than ``count`` ready pods."""
+    changes = {at_s for name in workloads for at_s, _ in result.pods[name] if at_s > begin_s}
+    return sum(
+        end_s - at_s
+        for at_s, end_s in pairwise(sorted({begin_s, *changes, result.end_s}))
+        if count_ready(result.pods_at(tuple(workloads), end_s)) < count
+    )
+
+
+def _lost_margin(result: Result, workload: Workload) -> Iterator[Weakness]:
+    """Yield a majority or a budget that one fault broke, although it left the workload a pod."""
+    hit, names, app = _sole_fault(result), [workload.name], result.application
+    if not hit or not (hit_pods := victims(result, (workload.name,), hit)):
+        return
+    if _time_below_s(result, names, 1, hit.begin_s) >= _SHORT_MIN_S:
+        return
+    harms, quorum = [], majority(workload)
+    if (short_s := _time_below_s(result, names, quorum, hit.begin_s)) >= _SHORT_MIN_S:
+        count = f"{quorum} of {workload.replicas} pods"
+        harms.append(f"no majority ({count}) was ready for {seconds(short_s)}, so no quorum")
+    # A budget that tolerates no loss at all shows in the drains.
+    for budget in (
+        found for found in workload.budgets if found["status"].get("disruptionsAllowed")
+    ):
+        covered = [name for name, other in app.workloads.items() if budget in other.budgets]
+        short_s = _time_below_s(result, covered, budget["status"]["desiredHealthy"], hit.begin_s)
+        if short_s >= _SHORT_MIN_S:
+            harms.append(f"its budget ({budget_terms(budget)}) was exceeded for {seconds(short_s)}")
+    if not harms:
+        return
+    cause = Cause("margin", f"{len(hit_pods)} of its pods were hit")
+    if hit.fault.name == "rollout-restart" and workload.unavailable > 1:
+        cause = Cause("margin", strategy_of(workload), remedies.roll(workload, unavailable=1))
+    elif quorum == workload.replicas:
+        cause = Cause("margin", f"{quorum} replicas", Remedy("run 3, so that one may fail"))
+    elif len(hit_pods) > 1:
+        cause = together(result, workload, hit, len(hit_pods)) or cause
+    text = "; ".join([cause.text, *harms])
+    yield _weakness(result, workload, cause._replace(kind="margin", text=text))
+
+
+def _ordered_start(result: Result, workload: Workload) -> Iterator[Weakness]:
+    """Yield a StatefulSet whose first pod, after a restart of all, had to become ready alone."""
+    spec, timeline = workload.object["spec"], result.pods[workload.name]
+    containers = workload.template["spec"]["containers"]
+    if not (result.is_preparation and workload.replicas > 1) or (
+        spec.get("podManagementPolicy") != "OrderedReady"
+    ):
+        return
+    alone = [pods[0] for _, pods in timeline if len(pods) == 1 and pods[0].state != READY]
+    # An open port is unlikely to depend on a peer.
+    probed = [
+        c for c in containers if c.get("readinessProbe", {}).keys() & {"exec", "httpGet", "grpc"}
     ]
-    sleeps = [remedies.pre_stop_sleep_s(found) for found in containers]
-    if 0 in sleeps:
-        return ", if its preStop hook does not wait"
-    return ", if it exits at SIGTERM" if None in sleeps else ""
+    if len(timeline[-1][1]) < workload.replicas and _is_stuck(result, workload):
+        outcome = "and it never was"
+    elif any(found["image"] in result.scripted for found in probed):
+        outcome = "so the set never starts if that takes a peer"
+    else:
+        return
+    if alone:
+        first = alone[-1].name.split("/")[-1]
+        text = f"podManagementPolicy: OrderedReady starts no other pod until {first} is ready"
+        cause = Cause("blocked", f"{text}, {outcome}", Remedy("podManagementPolicy: Parallel"))
+        yield _weakness(result, workload, cause)._replace(signals=("OrderedReady",))
 
 
-def _hits_every_replica(hit: Hit) -> bool:
-    """Check whether a fault selects pods in such a way that it would hit any further one too."""
-    texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
-    selectors = [selector for text in texts for selector in parse_selectors(text)]
-    return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
+def _held_drain(result: Result, workload: Workload) -> Iterator[Weakness]:
+    holdup, budgets = result.holdups.get(workload.name), workload.budgets
+    # A combination may end a drain early, or hold it up with another fault.
+    if holdup is None or len(result.hits) != 1:
+        return
+    end_s, waited = result.hits[0].end_s, f"the drain waited for {seconds(holdup.duration_s)}"
+    pods = result.pods_at((workload.name,), end_s)
+    if not holdup.refusal:
+        stopping = (p for p in pods if p.state == TERMINATING and p.node in result.hits[0].targets)
+        if holdup.duration_s < _SLOW_STOP_S or not any(stopping):
+            return
+        grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
+        cause = Cause("drain", f"{waited} for a pod to stop ({grace})")
+    elif len(budgets) > 1:
+        names = ", ".join(budget["metadata"]["name"] for budget in budgets)
+        text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
+        cause = Cause("drain", text, Remedy("keep one budget"))
+    elif budgets and not budgets[0]["status"].get("disruptionsAllowed"):
+        count = budgets[0]["status"]["expectedPods"]
+        text = f"its budget allows no disruption ({budget_terms(budgets[0])} of {count})"
+        cause = Cause("drain", text, remedies.allow_disruption(budgets[0]))
+    else:
+        held = obstacles_of(result.signals, result.application, [workload.name], end_s - 1, end_s)
+        text = "; ".join([f"{waited}: {holdup.refusal}", *(found.text for found in held)])
+        cause = Cause("drain", text, Remedy(held[0].advice if held else ""))
+    yield _weakness(result, workload, cause)._replace(under=holdup.drain)
 
 
-def _stops_all(workload: Workload) -> bool:
-    """Check whether a Deployment's strategy lets all of its pods be unavailable at once."""
-    strategy = workload.object["spec"].get("strategy", {})
-    allowed = strategy.get("rollingUpdate", {}).get("maxUnavailable", 0)
-    is_all = allowed >= len(workload.pods) if isinstance(allowed, int) else allowed == "100%"
-    return bool(is_all or strategy.get("type") == "Recreate")
+def _stuck_rollout(result: Result, workload: Workload) -> Iterator[Weakness]:
+    # Repeated rollouts may overlap, and the sweep has tried each one alone.
+    if workload.name not in result.unfinished or result.is_preparation:
+        return
+    held = obstacles_of(result.signals, result.application, [workload.name], result.end_s)
+    waiting = [pod for pod in result.pods[workload.name][-1][1] if pod.state != READY]
+    parts = [found.text for found in held] or [f"a pod is {describe_state(p)}" for p in waiting[:1]]
+    remedy = Remedy(next((found.advice for found in held if found.advice), ""))
+    needs_room = any(
+        found.signal.reason in (SCHEDULING, "FailedAttachVolume") or "exceeded quota" in found.text
+        for found in held
+    )
+    if needs_room and workload.kind != "StatefulSet" and not workload.unavailable:
+        parts.append(f"no old pod makes room ({strategy_of(workload)})")
+        remedy = remedies.roll(workload, unavailable=1)
+    text = ": ".join(filter(None, ("the rollout did not finish", "; ".join(parts))))
+    weakness = _weakness(result, workload, Cause("rollout", text, remedy), held)
+    yield weakness._replace(under="rollout-restart")
 
 
-def _toleration(workload: Workload) -> str:
-    matching = [
-        toleration.get("tolerationSeconds")
-        for toleration in workload.pods[0]["spec"].get("tolerations", ())
-        if toleration.get("key", "") in ("", "node.kubernetes.io/unreachable")
-        and toleration.get("effect", "") in ("", "NoExecute")
-    ]
-    if not matching:
-        return ""
-    return "tolerates a lost node for ever" if matching[0] is None else f"tolerates {matching[0]} s"
+_CHECKS: Final = (
+    _lost_margin,
+    _blocked_replacements,
+    _stranded_pods,
+    _ordered_start,
+    _held_drain,
+    _stuck_rollout,
+)

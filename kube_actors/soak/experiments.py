@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterator, Mapping
 from difflib import get_close_matches
+from itertools import count
 from random import Random
 from typing import Final, NamedTuple
 
@@ -10,24 +11,34 @@ from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, Unsu
 from kube_actors.soak.application import ZONE, Application, Workload, can_roll, name_of, state_of
 from kube_actors.soak.plan import Plan
 
-_BEGIN_S: Final = 1.0
 _KILL_S: Final = 420.0
 """Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
 _DRAIN_S: Final = 120.0
-_PROGRAM_S: Final = 40.0
+_PROGRAM_S: Final = (40.0, 40.0, 61.0)
+"""The durations of faults in a pod, in turn. All outlast a timeout of 30 s, and some one of 60."""
+_REAL_PROGRAM_S: Final = (31.0, 31.0, 31.0, 31.0, 61.0)
+_JITTER_S: Final = 2.0
+_NODES_LOST_S: Final = 60.0
+"""Long enough for the cluster to notice that the nodes are gone."""
+_MASTERS_DOWN_S: Final = 5.0
 _MEMBERS_MAX: Final = 5
 _PAST_LIMIT_S: Final = 10.0
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
 
 
 class Experiment(NamedTuple):
-    """A run of the sweep. Those of one ``group`` differ only in which nodes they hit."""
+    """A run of the sweep. Those of one ``group`` differ only in which nodes they hit.
+
+    One that ``is_preparation`` only restarts or moves pods, and is judged by its recovery.
+    """
 
     group: str
     schedule: Schedule
+    is_preparation: bool = False
 
 
-def _is_wanted(name: str, wanted: Collection[str]) -> bool:
+def is_wanted(name: str, wanted: Collection[str]) -> bool:
+    """Check whether a fault is among the ``wanted`` names and groups; all are if there is none."""
     return not wanted or name in wanted or CATALOGUE[name].group in wanted
 
 
@@ -60,10 +71,8 @@ def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
         yield faults.DiskSlow(pod, 2.0)
 
 
-def _real_pod_faults(
-    workload: Workload, possible: Collection[str]
-) -> Iterator[tuple[Fault, float | None]]:
-    """Yield a crash, a pause and a partition of a real pod, with their durations.
+def _real_pod_faults(workload: Workload, possible: Collection[str]) -> Iterator[Fault]:
+    """Yield a crash, a pause and a partition of a real pod.
 
     Names and roles of pods differ between runs. Only the members of a StatefulSet keep their names,
     and any of them may be the leader.
@@ -72,41 +81,84 @@ def _real_pod_faults(
     if workload.kind == "StatefulSet":
         pods = sorted(map(name_of, workload.pods))[:_MEMBERS_MAX]
     for pod in pods:
-        yield faults.ContainerExit(pod, 137), None
+        yield faults.ContainerExit(pod, 137)
         lasting = (faults.Pause(pod), faults.Partition(pod))
-        yield from ((fault, _PROGRAM_S) for fault in lasting if fault.name in possible)
+        yield from (fault for fault in lasting if fault.name in possible)
+
+
+def _jitter(base_s: float, random: Random, range_s: float = _JITTER_S) -> float:
+    """Add a random time with a fraction, or a fault would meet timers in the same phase."""
+    time_s = round(base_s + random.uniform(0, range_s), 2)
+    return time_s if time_s % 1 else time_s + 0.01
+
+
+def kill_duration_s(plan: Plan, random: Random) -> float:
+    """Return for how long to kill a node. A fault must outlast a limit, to be able to exceed it."""
+    return _jitter(max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S), random, 1)
 
 
 def sweep(
-    plan: Plan, app: Application, scripted: Collection[str], real_pod_faults: Collection[str] = ()
+    plan: Plan,
+    app: Application,
+    scripted: Collection[str],
+    real_pod_faults: Collection[str] = (),
+    seed: int = 0,
 ) -> list[Experiment]:
-    """Return one experiment for each node, zone, drain, rollout and workload."""
-    # A fault must outlast a limit, or the limit could never be exceeded.
-    kill_s = max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S)
+    """Return one experiment for each node, zone, drain, rollout and workload, and the restarts."""
+    random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
+    durations = _REAL_PROGRAM_S if plan.real_time else _PROGRAM_S
+    turns = count(random.randrange(len(durations)))
 
     def candidates() -> Iterator[tuple[str, Fault, float | None]]:
-        yield from (("node", faults.Kill(node), kill_s) for node in app.hosts)
-        yield from (("zone", faults.Kill(zone), kill_s) for zone in _zones(app))
-        yield from (("drain", faults.Drain(node), drain_s) for node in app.hosts)
+        for group, targets in (("node", app.hosts), ("zone", _zones(app))):
+            yield from ((group, faults.Kill(t), kill_duration_s(plan, random)) for t in targets)
+        yield from (("drain", faults.Drain(n), _jitter(drain_s, random, 1)) for n in app.hosts)
         for name, workload in app.workloads.items():
             if can_roll(workload.object):
                 yield f"rollout {name}", faults.RolloutRestart(name), None
             yield f"pod of {name}", faults.PodKill(f"1 of {workload.selector}"), None
             if not _runs_program(workload, scripted):
                 continue
-            if plan.real_time:
-                for fault, for_s in _real_pod_faults(workload, real_pod_faults):
-                    yield f"{fault.name} {name}", fault, for_s
-            else:
-                inside = _program_faults(workload, app)
-                yield from ((f"{fault.name} {name}", fault, _PROGRAM_S) for fault in inside)
+            real = _real_pod_faults(workload, real_pod_faults)
+            for fault in real if plan.real_time else _program_faults(workload, app):
+                for_s = (
+                    _jitter(durations[next(turns) % len(durations)], random)
+                    if fault.spec.lasting
+                    else None
+                )
+                yield f"{fault.name} {name}", fault, for_s
 
-    return [
-        Experiment(group, Schedule([Entry(_BEGIN_S, fault, for_s)]))
+    found = [
+        Experiment(group, Schedule([Entry(_jitter(0.5, random, 1), fault, for_s)]))
         for group, fault, for_s in candidates()
-        if _is_wanted(fault.name, plan.faults)
     ]
+    found += _restarts(plan, app, _jitter(0.5, random, 1))
+    return [
+        experiment
+        for experiment in found
+        if all(is_wanted(entry.fault.name, plan.faults) for entry in experiment.schedule.entries)
+    ]
+
+
+def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
+    """Yield a restart of each StatefulSet with several pods and, on virtual time, of everything.
+
+    A container that only restarts would skip admission and scheduling, so the pods are deleted.
+    """
+    for name, workload in app.workloads.items():
+        if workload.kind == "StatefulSet" and workload.replicas > 1:
+            entry = Entry(begin_s, faults.PodKill(workload.selector))
+            yield Experiment(f"restart {name}", Schedule([entry]), is_preparation=True)
+    owned = [workload.selector for workload in app.workloads.values() if workload.kind != "Pod"]
+    if owned and not plan.real_time:
+        lost_s = round(begin_s + _NODES_LOST_S, 2)
+        entries = [
+            Entry(begin_s, faults.Kill("node/*"), _NODES_LOST_S + 1 + _MASTERS_DOWN_S),
+            Entry(lost_s, faults.PodKill("pod/*/*" if len(owned) == len(app.workloads) else owned)),
+            Entry(round(lost_s + 1, 2), faults.Kill("master/*"), _MASTERS_DOWN_S),
+        ]
+        yield Experiment("restart", Schedule(entries), is_preparation=True)
 
 
 def _replaceable(app: Application) -> tuple[list[str], list[str]]:
@@ -210,8 +262,8 @@ def combination(
     topology = Topology(masters, nodes, tuple(selectors))
     general = faults.generated_faults(topology)
     _require_known(wanted, sorted({*aimed, *general}))
-    names = [name for name in aimed if _is_wanted(name, wanted)]
-    others = [name for name in general if _is_wanted(name, wanted)]
+    names = [name for name in aimed if is_wanted(name, wanted)]
+    others = [name for name in general if is_wanted(name, wanted)]
     background = faults.generate(seed, topology, duration_s, others).entries
     if not names:
         return Schedule(background)
@@ -228,7 +280,7 @@ def combination(
 
 def _require_known(wanted: Collection[str], possible: list[str]) -> None:
     for word in wanted:
-        if not any(_is_wanted(name, [word]) for name in possible):
+        if not any(is_wanted(name, [word]) for name in possible):
             close = [] if word in CATALOGUE else get_close_matches(word, possible, 1)
             advice = f"did you mean {close[0]}?" if close else f"choose from {', '.join(possible)}"
             raise UnsupportedFault(f"cannot generate {word!r} for this application; {advice}")

@@ -6,7 +6,13 @@ from typing import Any, Final, NamedTuple
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.patches import strategic_merge_patch
 from kube_actors.node.runtimes import sleep_of
-from kube_actors.soak.application import ZONE, Workload, name_of
+from kube_actors.soak.application import ZONE, Application, Workload, name_of
+from kube_actors.soak.redundancy import (
+    HOSTNAME,
+    counts_old_pods,
+    counts_own_pods,
+    spread_constraint,
+)
 
 _PRE_STOP_S: Final = 5
 _DATA_STORES: Final = {
@@ -54,10 +60,7 @@ def add_replica(workload: Workload) -> Remedy:
         return Remedy("let it run on more nodes")
     if path := _data_path(workload):
         return Remedy(f"replicate its data in {path}; a second pod would not share it")
-    ports = (
-        port for found in workload.template["spec"]["containers"] for port in found.get("ports", ())
-    )
-    for port in sorted({port["containerPort"] for port in ports} & _DATA_STORES.keys()):
+    for port in sorted(workload.ports & _DATA_STORES.keys()):
         return Remedy(f"set up replication; port {port} suggests {_DATA_STORES[port]}")
     proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
     if scaler := workload.autoscaler:
@@ -77,15 +80,26 @@ def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
 
 
 def spread(workload: Workload, *, zones: bool) -> Remedy:
-    """Spread the pods over nodes or zones."""
-    constraint = {
+    """Spread the pods over nodes or zones, or mend the constraint that failed to."""
+    constraint: dict[str, Any] = {
         "maxSkew": 1,
-        "topologyKey": ZONE if zones else "kubernetes.io/hostname",
+        "topologyKey": ZONE if zones else HOSTNAME,
         "whenUnsatisfiable": "DoNotSchedule",
         "nodeTaintsPolicy": "Honor",  # Or no replacement could start while a domain is down.
         "labelSelector": {"matchLabels": workload.template["metadata"].get("labels", {})},
     }
     text = f"spread over {'zones' if zones else 'nodes'}"
+    if workload.kind == "Deployment":  # Or a rollout could undo the spread.
+        constraint["matchLabelKeys"] = ["pod-template-hash"]
+    if old := spread_constraint(workload, is_zone=zones):
+        changes = {
+            "a labelSelector that matches its pods": not counts_own_pods(workload, old),
+            "whenUnsatisfiable: DoNotSchedule": old["whenUnsatisfiable"] != "DoNotSchedule",
+            "maxSkew: 1": old["maxSkew"] > 1,
+            "matchLabelKeys: [pod-template-hash]": counts_old_pods(workload, old),
+        }
+        if not (text := ", ".join(change for change, is_due in changes.items() if is_due)):
+            return Remedy(f"a required podAntiAffinity on {constraint['topologyKey']}")
     return Remedy(text, _patch_pods(workload, {"topologySpreadConstraints": [constraint]}))
 
 
@@ -133,7 +147,9 @@ def probe_readiness(workload: Workload) -> Remedy:
 
 def roll(workload: Workload, *, unavailable: int) -> Remedy:
     """Replace pods one at a time: with 0 the new one starts first, and with 1 the old one stops."""
-    if workload.kind != "Deployment" or (_data_path(workload) and not unavailable):
+    if workload.kind != "Deployment":
+        return Remedy("maxUnavailable: 1" * (workload.unavailable != 1 and workload.replicas > 1))
+    if _data_path(workload) and not unavailable:
         return Remedy()
     update = {"maxUnavailable": unavailable, "maxSurge": 1}
     strategy = {"strategy": {"type": "RollingUpdate", "rollingUpdate": update}}
@@ -144,6 +160,17 @@ def roll(workload: Workload, *, unavailable: int) -> Remedy:
 def allow_disruption(budget: Object) -> Remedy:
     """Let a PodDisruptionBudget give up one pod at a time."""
     return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))
+
+
+def unless_followed(remedy: Remedy, app: Application) -> Remedy:
+    """Return no remedy if its patch would change nothing."""
+    if (patch := remedy.patch) is None:
+        return remedy
+    for workload in app.workloads.values():
+        for obj in filter(None, (workload.object, workload.autoscaler, *workload.budgets)):
+            if name_of(obj) == name_of(patch) and patched([obj], [patch], "") == [obj]:
+                return Remedy()
+    return remedy
 
 
 def as_written(patch: Object, manifests: Iterable[Object]) -> Object:

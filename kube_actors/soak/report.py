@@ -103,7 +103,7 @@ def write_report(
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
     """Return each subject's worst harm under each kind of fault, as coloured cells."""
-    runs = [result for result in results if result.hits]
+    runs = [result for result in results if result.hits and not result.is_preparation]
 
     def label(result: Result, *, with_nodes: bool) -> str:
         if len(result.hits) > 1:

@@ -1,5 +1,6 @@
 """What one run of a chaos test observed."""
 
+from collections import Counter
 from typing import NamedTuple
 
 from attrs import Factory, define
@@ -10,6 +11,7 @@ from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.simulation import Evidence
 from kube_actors.soak.application import Application, PodState
+from kube_actors.soak.signals import Signal
 from kube_actors.soak.traffic import Traffic
 
 
@@ -53,6 +55,9 @@ class Result:
         group: For a run of the sweep, the kind of its experiment; otherwise empty.
         traffic: The figures of each Service and probe, and of each workload without a Service.
         pods: Each workload's pods, as (time, states) at each change.
+        signals: What the cluster's Events and conditions said about the workloads.
+        is_preparation: True if the faults only restarted or moved pods. Such a run is judged by its
+            recovery, and has no ``traffic``.
         holdups: The longest that each workload held up a drain.
         unfinished: The workloads whose rollout did not finish.
         pod_logs: The last lines of each container, as (time, container, line).
@@ -99,6 +104,8 @@ class Result:
     unmeasured: dict[str, str] = Factory(dict)
     set_up_error: str = ""
     event_lines: list[tuple[float, str, str]] = Factory(list)
+    signals: list[Signal] = Factory(list)
+    is_preparation: bool = False
 
     @property
     def recurrence(self) -> str:
@@ -111,7 +118,8 @@ class Result:
         """The seed, or the fault of a run of the sweep."""
         if not self.group:
             return f"seed {self.seed}"
-        return ", ".join(str(entry.fault) for entry in self.schedule.entries) or "no fault"
+        counts = Counter(str(entry.fault) for entry in self.schedule.entries)
+        return ", ".join(f + f" ×{n}" * (n > 1) for f, n in counts.items()) or "no fault"
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the pods that these workloads had just before a time."""

@@ -38,18 +38,20 @@ from kube_actors.soak.checks import (
     offender,
     violated_properties,
 )
-from kube_actors.soak.diagnosis import describe_state
+from kube_actors.soak.diagnosis import why_not_ready
 from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
 from kube_actors.soak.events import event_lines
-from kube_actors.soak.experiments import combination
+from kube_actors.soak.experiments import Experiment, combination
 from kube_actors.soak.hazards import find_hazards
 from kube_actors.soak.load import Load, require_port
 from kube_actors.soak.machine_trouble import describe_stall, spoiling_stall, unstartable
 from kube_actors.soak.misses import may_miss
+from kube_actors.soak.outage_causes import describe_state
 from kube_actors.soak.placement import Placement, Rehearsal
-from kube_actors.soak.plan import Plan, Requests
+from kube_actors.soak.plan import Limits, Plan, Requests
 from kube_actors.soak.pod_logs import PodLogs
 from kube_actors.soak.result import Hazard, Hit, Holdup, Result
+from kube_actors.soak.signals import read_signals
 from kube_actors.soak.storage import simulate_provisioners
 from kube_actors.soak.subjects import await_answers, choose_subjects
 from kube_actors.soak.unused_input import ignored_annotations
@@ -153,19 +155,26 @@ async def _apply(plan: Plan, client: Client) -> None:
 
 
 class ChaosRun(ClusterRun[Result]):
-    """The run of a plan. A fork from its checkpoint takes a schedule as its request.
+    """The run of a plan. A fork from its checkpoint takes an ``experiment`` as its request.
 
     With ``may_miss``, a written fault may find no target, as a generated one may. With
     ``may_lose_pods``, a bare pod that was deleted need not come back.
     """
 
     def __init__(
-        self, plan: Plan, seed: int, *, may_miss: bool = False, may_lose_pods: bool = False
+        self,
+        plan: Plan,
+        seed: int,
+        *,
+        may_miss: bool = False,
+        may_lose_pods: bool = False,
+        experiment: Experiment | None = None,
     ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._rejected: list[str] = []
-        self._plan, self._result = plan, Result(seed)
+        self._plan, self._result = plan, Result(seed, group=experiment.group if experiment else "")
         self._may_miss, self._may_lose_pods = may_miss, may_lose_pods
+        self._experiment = experiment
         self._before: Objects = {}
         self._writer: Writer | None = None
         self._placement: Placement | None = None
@@ -305,7 +314,11 @@ class ChaosRun(ClusterRun[Result]):
     async def disturb(self) -> None:
         """Inject the faults while the load runs, and heal them."""
         plan, result = self._plan, self._result
-        schedule: Schedule | None = self.checkpoint() or plan.schedule
+        schedule = plan.schedule
+        if experiment := self.checkpoint() or self._experiment:
+            result.group, schedule, result.is_preparation = experiment
+        if result.is_preparation:  # No manifest can keep a pod ready through a restart of all.
+            self._plan = evolve(plan, always=(), limits=Limits())
         if schedule is None:
             masters, self._may_miss = self.cluster.config.masters, True
             schedule = combination(
@@ -388,6 +401,7 @@ class ChaosRun(ClusterRun[Result]):
         epoch_s = self.cluster.system.clock.now() - result.end_s
         events = self._mirror.resources.get(("", "events"), {}).values()
         result.event_lines = event_lines(events, epoch_s)
+        result.signals = read_signals(self._mirror.objects(), result.pods, epoch_s)
         found = [*violated_properties(result, epoch_s)]
         if history := self.cluster.properties.history():
             found += check_history(result, history, plan.model)
@@ -398,6 +412,8 @@ class ChaosRun(ClusterRun[Result]):
         found += exceeded_limits(result, plan.limits)
         result.violation = result.violation or next(iter(found), None)
         self._blame_machine()
+        if result.is_preparation:
+            result.traffic = {}
         return result
 
     def _blame_machine(self) -> None:
@@ -474,7 +490,9 @@ class ChaosRun(ClusterRun[Result]):
         timeout_s = self._plan.recover_s
         if found := await settle(problem, timeout_s=timeout_s, stable_s=_STABLE_S):
             obj = found[1] or offender(checks, self._mirror.objects())
-            self._violate(invariant, f"{found[0]} after {timeout_s:g} s", obj)
+            epoch_s = self.cluster.system.clock.now() - self.now_s
+            why = why_not_ready(obj, self._result, self._mirror.objects(), epoch_s)
+            self._violate(invariant, f"{found[0]} after {timeout_s:g} s{why and f'; {why}'}", obj)
             await anyio.sleep_forever()
 
     def _problem(self, checks: Sequence[Check]) -> tuple[str, str] | None:

@@ -14,7 +14,18 @@ from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import WAITED, seconds
 
 _OUTAGES: Final = ("outage", "strategy")
-_KINDS: Final = (*_OUTAGES, "unmeasured", "drain", "rollout", "start", "stop", "warning", "errors")
+_KINDS: Final = (
+    *_OUTAGES,
+    "unmeasured",
+    "margin",
+    "blocked",
+    "drain",
+    "rollout",
+    "start",
+    "stop",
+    "warning",
+    "errors",
+)
 
 
 @frozen
@@ -30,7 +41,8 @@ class Row:
         """Return the row as JSON data."""
         remedy = self.weakness.remedy
         more = {"remedy": remedy.text, "patch": remedy.patch, "run": self.result.name}
-        return self.weakness._asdict() | more | {"helps": self.helps, "after": self.after}
+        data = {key: value for key, value in self.weakness._asdict().items() if key != "signals"}
+        return data | more | {"helps": self.helps, "after": self.after}
 
 
 def worst_rows(results: Sequence[Result]) -> list[Row]:
@@ -104,8 +116,10 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
     for row in sorted(rows, key=severity, reverse=True):
         kind, remedy = row.weakness.kind, row.weakness.remedy
         key = (kind, remedy.text if remedy.patch else "")
-        if key not in seen:
+        quoted = {("signal", signal) for signal in row.weakness.signals}
+        if quoted - seen or (key not in seen and kind != "blocked"):
             yield row
+            seen |= quoted
         seen |= {key, (kind, ""), ("errors", "") if kind in _OUTAGES else key}
 
 
@@ -125,10 +139,12 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
         after = seconds(outage_s) if outage_s else "no outage"
         if not outage_s and (failed := max(found.failed for found in traffic)):
             after += f", {failed:,} fail"
-    elif before.kind in ("drain", "rollout"):
+    elif before.kind in ("drain", "rollout", "margin"):
         weaknesses = (found for run in reruns for found in diagnose(run))
         helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
         after = "it finishes" if helps else "it does not finish"
+        if before.kind == "margin":
+            after = "enough pods stay" if helps else "too few pods stay"
     else:
         failed = max(found.failed for found in traffic)
         helps, after = failed <= before.failed / 2, f"{failed:,} fail" if failed else "none fail"

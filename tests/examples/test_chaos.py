@@ -15,7 +15,7 @@ LINES = (FOLDER / "README.md").read_text("utf-8").splitlines()
 COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.startswith("kube-")}
 OUTPUT = {
     "zone-outage": "zone a 2 replicas in one zone; tolerates 300 s spread over zones no outage",
-    "drain-budget": "its budget allows no disruption maxUnavailable: 1 it finishes",
+    "drain-budget": "no disruption (web, minAvailable: 2 of 2) maxUnavailable: 1 it finishes",
     "rollout": "went to a stopped pod, if it exits at SIGTERM add a preStop sleep none fail",
     "slow-disk": "requests timed out",
     "clock-skew": "by lease/default/worker: Lease worker: .spec.holderIdentity is 'worker-1'",
