@@ -167,7 +167,7 @@ def _probe(case: _Case) -> str:
 
 def _probe_advice(case: _Case) -> str:
     has_startup = any("startupProbe" in found for found in case.spec["containers"])
-    return f"give its {case.name} probe more time" if has_startup else "add a startupProbe"
+    return f"give its {case.name.lower()} probe more time" if has_startup else "add a startupProbe"
 
 
 _RULES: Final = (
@@ -202,8 +202,9 @@ _RULES: Final = (
     _Rule("Multi-Attach", _claims("is ReadWriteOnce")),
     _Rule("ReadWriteOncePod", _claims("is ReadWriteOncePod")),
     _Rule("failed (liveness|startup) probe", _probe, _probe_advice, 0),
+    _Rule("^Unhealthy: (Liveness|Startup) probe", _probe, _probe_advice, math.inf),
     _Rule("^Unhealthy: (Readiness) probe", _probe, patience_s=math.inf),
-    _Rule("^Unhealthy", lambda _: "", patience_s=math.inf),
+    _Rule("^Unhealthy: (?!Liveness|Startup|Readiness)", lambda _: "", patience_s=math.inf),
 )
 
 
@@ -214,7 +215,7 @@ def explain(signal: Signal, app: Application) -> Obstacle:
     for rule in _RULES:
         if found := re.search(rule.pattern, said):
             case = _Case(signal, app.workloads[signal.workload], app, "".join(found.groups()))
-            matched[rule] = case.name or rule.pattern
+            matched[rule] = case.name.lower() or rule.pattern
             if setting := rule.field(case):
                 settings.append(setting)
                 advice.append(rule.advice if isinstance(rule.advice, str) else rule.advice(case))

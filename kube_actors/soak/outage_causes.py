@@ -202,14 +202,18 @@ def together(result: Result, workload: Workload, hit: Hit, count: int) -> Cause 
     text = f"{count} replicas {'in one zone' if is_zone else 'on one node'}"
     if why := why_together(workload, is_zone=is_zone, has_moved=has_moved):
         text += f" ({why})"
+    earlier = tuple(movers(result, (workload.name,), hit) if has_moved else ())
     domains = len(set(zones.values()) if is_zone else zones)
+    more = f"run it in more than {domains} {'zones' if is_zone else 'nodes'}"
+    # A spread constraint ignores a node that is cordoned or down.
+    usable = domains - any(found.fault.spec.lasting for found in earlier)
     if workload.replicas > (count - 1) * domains:
-        remedy = Remedy(f"run it in more than {domains} {'zones' if is_zone else 'nodes'}")
+        remedy = Remedy(more)
+    elif workload.replicas > (count - 1) * usable:
+        remedy = Remedy(f"{more}, or rebalance its pods when a node returns")
     else:
         remedy = remedies.spread(workload, zones=is_zone)
-    return Cause(
-        "outage", text, remedy, (*movers(result, (workload.name,), hit),) if has_moved else ()
-    )
+    return Cause("outage", text, remedy, earlier)
 
 
 def _published_early(incident: Incident) -> Cause | None:

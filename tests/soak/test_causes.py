@@ -74,6 +74,7 @@ def kill(node, begin_s, end_s):
         ("FailedAttachVolume", "Multi-Attach error", "the claim data is ReadWriteOnce", ""),
         ("Preempted", "Preempted by pod 1 on node a", "no priorityClassName", "raise"),
         ("Killing", "Container main failed liveness probe", "periodSeconds: 2", "add a startup"),
+        ("Unhealthy", "Liveness probe failed", "livenessProbe: {periodSeconds: 2}", "add a"),
         ("FailedNovelty", "it is unheard of", "pod/web-0 (it is unheard of)", ""),
     ],
 )
@@ -143,6 +144,15 @@ def test_the_node_into_which_a_drain_crowds_the_pods_is_killed(after, targets):
     runs = [found.schedule.entries for found in kills_after_moves(soak.Plan([]), [drained])]
     assert [last.fault.targets for _, last in runs] == targets
     assert all(first == schedule.entries[0] and last.at_s > 121 for first, last in runs)
+
+
+def test_a_spread_is_not_advised_where_a_drain_would_undo_it():
+    drain = Hit(1, 20, faults.Drain("node/a"), ("node/a",))
+    changes = {0: "abc", 9: "bbc", 80: "BBc", 150: "bbc"}
+    found = application("abc", kind="StatefulSet")
+    (weakness,) = diagnose(result_of(found, changes, [drain, kill("b", 30, 150)], group="moved"))
+    assert weakness.under == "drain node/a + kill node/b"
+    assert weakness.remedy.text.startswith("run it in more than 3 nodes")
 
 
 def test_the_times_of_the_sweep_follow_the_seed():
