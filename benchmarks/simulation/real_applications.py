@@ -4,9 +4,10 @@
 
 The node of Redis is killed for seven minutes, under one write a second. That run is made once in
 real time, in a second process, and N times on skipped time. Speed is cluster seconds per real
-second, from the kill to the end of the run, and for the whole run with its start. Then the same
-load runs for H hours without a fault, an hour at a time, and each failed request or probe, restart
-and election is counted. It exits with 1 if there is one.
+second, from the kill to the end of the run, and for the whole run with its start. Then it runs
+for H hours without a fault, an hour at a time, and each failed request or probe, restart and
+election is counted. It exits with 1 if there is one. Every fourth hour has the same load. The
+others have a write every ten seconds, which leaves longer waits to skip.
 """
 
 import argparse
@@ -112,7 +113,8 @@ class QuietHour(ChaosRun):
 
 
 def run_quietly(seed: int) -> Counter[str]:
-    run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule()), seed)
+    rate = 0.1 if seed % 4 else 1.0
+    run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule(), rate=rate), seed)
     began_s = time.monotonic()
     result = run.execute()
     if result.violation:
