@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from kube_actors.api import Object
 from kube_actors.soak import remedies
 from kube_actors.soak.application import (
     READY,
@@ -234,8 +235,25 @@ def _ordered_start(result: Result, workload: Workload) -> Iterator[Weakness]:
         yield _weakness(result, workload, cause)._replace(signals=("OrderedReady",))
 
 
+def _refusal_by(budgets: Sequence[Object]) -> Cause | None:
+    """Explain why budgets refuse every eviction, even while all pods are ready."""
+    if len(budgets) > 1:
+        names = ", ".join(budget["metadata"]["name"] for budget in budgets)
+        text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
+        return Cause("drain", text, Remedy("keep one budget"))
+    if not budgets or (status := budgets[0]["status"]).get("disruptionsAllowed"):
+        return None
+    text, terms = "its budget allows no disruption", budget_terms(budgets[0])
+    for condition in status.get("conditions") or ():
+        if condition["reason"] == "SyncFailed":
+            text += f" ({terms}), because its pods cannot be counted: {condition['message']}"
+            return Cause("drain", text, Remedy("let it select only the pods of this workload"))
+    text += f" ({terms} of {status['expectedPods']})"
+    return Cause("drain", text, remedies.allow_disruption(budgets[0]))
+
+
 def _held_drain(result: Result, workload: Workload) -> Iterator[Weakness]:
-    holdup, budgets = result.holdups.get(workload.name), workload.budgets
+    holdup = result.holdups.get(workload.name)
     # A combination may end a drain early, or hold it up with another fault.
     if holdup is None or len(result.hits) != 1:
         return
@@ -247,14 +265,8 @@ def _held_drain(result: Result, workload: Workload) -> Iterator[Weakness]:
             return
         grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
         cause = Cause("drain", f"{waited} for a pod to stop ({grace})")
-    elif len(budgets) > 1:
-        names = ", ".join(budget["metadata"]["name"] for budget in budgets)
-        text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
-        cause = Cause("drain", text, Remedy("keep one budget"))
-    elif budgets and not budgets[0]["status"].get("disruptionsAllowed"):
-        count = budgets[0]["status"]["expectedPods"]
-        text = f"its budget allows no disruption ({budget_terms(budgets[0])} of {count})"
-        cause = Cause("drain", text, remedies.allow_disruption(budgets[0]))
+    elif refusal := _refusal_by(workload.budgets):
+        cause = refusal
     else:
         held = obstacles_of(result.signals, result.application, [workload.name], end_s - 1, end_s)
         text = "; ".join([f"{waited}: {holdup.refusal}", *(found.text for found in held)])

@@ -35,6 +35,7 @@ def find_hazards(
     for workload in app.workloads.values():
         found += _early_probes(workload, is_scripted)
         found += _exclusive_volumes(workload, objects)
+        found += _short_grace(workload)
     for service in objects.get("services", ()):
         if names := app.services.get(name_of(service)):
             found += _routing(service, [app.workloads[name] for name in names], len(app.zones))
@@ -151,12 +152,29 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
                 yield Hazard(name, cause, f"{field}: Cluster, or a DaemonSet")
 
 
+def _hook_s(container: Object) -> float:
+    """Return for how long a container's preStop hook is known to sleep."""
+    hook = container.get("lifecycle", {}).get("preStop", {})
+    command = hook.get("exec", {}).get("command", ())
+    return float(hook.get("sleep", {}).get("seconds") or sleep_of(command))
+
+
 def _stop_s(workload: Workload) -> float:
     """Return for how long a pod is known to go on serving after its deletion."""
-    spec, sleeps_s = workload.pods[0]["spec"], []
-    for container in spec["containers"]:
-        hook = container.get("lifecycle", {}).get("preStop", {})
-        command = hook.get("exec", {}).get("command", ())
-        sleeps_s.append(hook.get("sleep", {}).get("seconds") or sleep_of(command))
-    serves_s = max(sleeps_s) + _script_of(workload).stop.delay_s
+    spec = workload.pods[0]["spec"]
+    serves_s = max(map(_hook_s, spec["containers"])) + _script_of(workload).stop.delay_s
     return float(min(serves_s, spec["terminationGracePeriodSeconds"]))
+
+
+def _short_grace(workload: Workload) -> Iterator[Hazard]:
+    """Find preStop hooks that leave a container too little of the grace period to shut down."""
+    spec, stop_s = workload.pods[0]["spec"], _script_of(workload).stop.delay_s
+    grace_s = spec["terminationGracePeriodSeconds"]
+    for container in spec["containers"]:
+        if (hook_s := _hook_s(container)) and hook_s + stop_s > grace_s:
+            shutdown = f" and its shutdown {stop_s:g} s" * bool(stop_s)
+            cause = (
+                f"the preStop hook of {container['name']} takes {hook_s:g} s{shutdown}, so it is "
+                f"killed before it has stopped (terminationGracePeriodSeconds: {grace_s})"
+            )
+            yield Hazard(workload.name, cause, "a grace period that covers hook and shutdown")

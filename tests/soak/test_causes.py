@@ -10,9 +10,10 @@ from kube_actors.soak.application import READY, STARTING, Application, PodState,
 from kube_actors.soak.attribution import label, needed_faults
 from kube_actors.soak.diagnosis import diagnose
 from kube_actors.soak.experiments import sweep
+from kube_actors.soak.hazards import find_hazards
 from kube_actors.soak.moves import kills_after_moves
 from kube_actors.soak.obstacles import explain
-from kube_actors.soak.result import Hit, Result
+from kube_actors.soak.result import Hit, Holdup, Result
 from kube_actors.soak.signals import Signal, read_signals
 from tests.soak.test_verdict import SLEEP, SLOW, app, plan_of
 
@@ -135,6 +136,39 @@ def test_a_lost_majority_and_an_exceeded_budget_are_reported(nodes, kind, harms)
     result = result_of(application(nodes, [budget], kind=kind), changes, [kill("a", 1, 100)])
     causes = "".join(found.cause for found in diagnose(result))
     assert [harm for harm in ("no majority", "budget") if harm in causes] == harms
+
+
+@pytest.mark.parametrize(
+    ("reason", "cause", "remedy"),
+    [("SyncFailed", "counted: jobs have no scale", "select"), ("InsufficientPods", "of 2", "max")],
+)
+def test_a_budget_that_holds_a_drain_is_explained_by_its_condition(reason, cause, remedy):
+    condition = {"reason": reason, "message": "jobs have no scale"}
+    budget = {
+        "apiVersion": "policy/v1",
+        "kind": "PodDisruptionBudget",
+        "metadata": {"name": "b", "namespace": "default"},
+        "spec": {"minAvailable": "51%"},
+        "status": {"disruptionsAllowed": 0, "expectedPods": 2, "conditions": [condition]},
+    }
+    drain = Hit(1, 121, faults.Drain("node/a"), ("node/a",))
+    holdups = {WEB: Holdup("drain node/a", 120, "refused")}
+    (found,) = diagnose(result_of(application("ab", [budget]), {0: "ab"}, [drain], holdups=holdups))
+    assert cause in found.cause
+    assert remedy in found.remedy.text
+
+
+@pytest.mark.parametrize(
+    ("hook_s", "stop_s", "is_cut"), [(60, 0, True), (20, 15, True), (20, 10, False)]
+)
+def test_a_hook_and_a_shutdown_must_fit_into_the_grace_period(hook_s, stop_s, is_cut):
+    hook = {"lifecycle": {"preStop": {"exec": {"command": ["sleep", str(hook_s)]}}}}
+    found = application("a", container=hook, pod={"terminationGracePeriodSeconds": 30})
+    workload = found.workloads[WEB]
+    workload.object["spec"]["strategy"] = {}
+    workload.pods[0]["metadata"]["annotations"] = {"simulate.kube-actors.dev/stop-s": str(stop_s)}
+    causes = [hazard.cause for hazard in find_hazards(found, {}, lambda *_: True, ())]
+    assert ["terminationGracePeriodSeconds: 30" in cause for cause in causes] == [True] * is_cut
 
 
 @pytest.mark.parametrize(("after", "targets"), [("bb", [("node/b",)]), ("cb", [])])
