@@ -6,6 +6,7 @@ import os
 import signal
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -79,8 +80,14 @@ def pytest_collection():
         gc.enable()
 
 
+gc.unfreeze = Mock(wraps=gc.unfreeze)
+
+
 @pytest.fixture(autouse=True)
 def freeze_heap():
     """A seeded run begins with a full collection, which need not scan what other tests loaded."""
-    gc.collect()
+    # A command that has run in this process has unfrozen it all, which takes a second to scan.
+    if not gc.unfreeze.called:
+        gc.collect()
+    gc.unfreeze.reset_mock()
     gc.freeze()

@@ -307,6 +307,7 @@ def test_one_symptom_with_two_causes_is_two_findings_with_all_their_faults(
     assert "last exception: ERROR <b>giving up</b>: 500" in str(error)
 
 
+@pytest.mark.system
 def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
     two_findings: Verdict, tmp_path: Path
 ) -> None:
