@@ -1,8 +1,9 @@
 """The root of the command tree. Heavy imports are deferred, so that ``--help`` is instant."""
 
+import gc
 import sys
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 
@@ -24,12 +25,17 @@ from kube_actors.cli.sim import sim
 from kube_actors.cli.store import store
 from kube_actors.cli.top import top
 
+_GC_THRESHOLD: Final = 10_000
+"""A command begins with imports. At Python's default of 700, they spend a fifth in collections."""
+
 
 class Commands(SectionedGroup):
     """Command group that reports each failure as one line on stderr, without click's usage text."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command line. On failure, print a one-line error and exit with its exit code."""
+        threshold = gc.get_threshold()[0]
+        gc.set_threshold(threshold and max(threshold, _GC_THRESHOLD))
         try:
             return super().main(*args, **{**kwargs, "standalone_mode": False})
         except click.ClickException as error:
@@ -48,6 +54,8 @@ class Commands(SectionedGroup):
         except click.Abort:
             echo("stopped", err=True)
             sys.exit(130)
+        finally:
+            gc.set_threshold(threshold)
 
 
 @click.group(

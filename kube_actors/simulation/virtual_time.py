@@ -11,7 +11,6 @@ import time
 from typing import Any
 
 import trio
-import trio.testing
 
 from kube_actors._base.worker_threads import OwnWorkersLoop
 from kube_actors.simulation.private_hooks import check_hooks
@@ -85,11 +84,13 @@ class VirtualTimeLoop(OwnWorkersLoop):
         self._executor_jobs -= 1
 
 
-def trio_clock(seed: int = 0) -> trio.testing.MockClock:
+def trio_clock(seed: int = 0) -> "trio.testing.MockClock":
     """A trio clock that jumps when every task waits and no thread is at work.
 
     It also seeds trio's scheduler, so the order of runnable tasks follows from ``seed``.
     """
+    import trio.testing  # It imports pytest, if that is installed.
+
     trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING = True  # type: ignore[misc]
     trio._core._run._r.seed(seed)
     clock = trio.testing.MockClock(autojump_threshold=0)

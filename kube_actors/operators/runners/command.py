@@ -68,7 +68,8 @@ class Command:
         """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
         self._notes.clear()
         with skipped_time(self._notes.append) if self._wants_skipping else nullcontext():
-            anyio.run(main, backend_options={"loop_factory": partial(_ScaledTimeLoop, self.pace)})
+            loop = partial(_ScaledTimeLoop, self.pace) if self.pace != 1 else None
+            anyio.run(main, backend_options={"loop_factory": loop})
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return no options: a cluster with real sockets must not derive its keys from a seed."""
