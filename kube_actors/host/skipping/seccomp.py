@@ -21,12 +21,34 @@ _ALWAYS: Final = (
     *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, CONNECT, UTIMENSAT, *STATS),
     *(TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, TIMERFD_SETTIME, TIMERFD_GETTIME),
 )
-_LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+_IN_MILLISECONDS: Final = {7: 2, 232: 3, 281: 3}
+"""poll, epoll_wait and epoll_pwait, with the argument that is their timeout."""
+_BY_ADDRESS: Final = {23: 4, 270: 4, 271: 2, 441: 3}
+"""select, pselect6, ppoll and epoll_pwait2, with the argument that points to their timeout."""
+POLLS: Final = frozenset((*_IN_MILLISECONDS, *_BY_ADDRESS))
+"""The waits that can wake and sleep again inside the kernel, which looks like a new call."""
+_POLL_MIN_MS: Final = 250
+"""A stop at each shorter wait would slow busy event loops too much."""
+_LOAD, _IF_EQUAL, _IF_AT_LEAST, _RETURN = 0x20, 0x15, 0x35, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
 _X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000
 _PRCTL, _NO_NEW_PRIVS = 157, 38
 _SECCOMP, _SET_FILTER, _KEEP_SPECULATION = 317, 1, 4
 _BELOW_RED_ZONE: Final = 1024
+
+
+def _poll_lines(call: int) -> list[tuple[int, str, str, int]]:
+    """Return the instructions that report one of ``POLLS`` if it has a timeout that matters."""
+    if call in _BY_ADDRESS:
+        index, tests = _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)]
+    else:
+        index = _IN_MILLISECONDS[call]
+        tests = [
+            (_IF_AT_LEAST, "allow", "", 1 << 31),
+            (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS),
+        ]
+    load = (_LOAD, "", "", _FIRST_ARGUMENT + 8 * index)
+    return [(_IF_EQUAL, "", f"skip {1 + len(tests)}", call), load, *tests]
 
 
 @cache
@@ -36,6 +58,7 @@ def _program() -> bytes:
         (_IF_EQUAL, "", "allow", _X86_64),
         (_LOAD, "", "", _NUMBER),
         *((_IF_EQUAL, "trace", "", call) for call in _ALWAYS),
+        *(line for call in sorted(POLLS) for line in _poll_lines(call)),
         (_IF_EQUAL, "", "allow", CLOCK_GETTIME),
         (_LOAD, "", "", _FIFTH_ARGUMENT),
         (_IF_EQUAL, "allow", "", STUB_MARK),
@@ -46,7 +69,7 @@ def _program() -> bytes:
     ]
     code = b""
     for after, (operation, if_true, if_false, value) in enumerate(reversed(lines)):
-        distance = {"": 0, "allow": after - 2, "trace": after - 1}
+        distance = {"": 0, "skip 2": 2, "skip 3": 3, "allow": after - 2, "trace": after - 1}
         code = struct.pack("<HBBI", operation, distance[if_true], distance[if_false], value) + code
     return code
 

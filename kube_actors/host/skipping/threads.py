@@ -41,6 +41,7 @@ class Thread:
         self._line = self._runs = b""
         # The last wait stays known while the thread runs, because it may go on after a stop.
         self._last: tuple[Arguments, Wait] = ((), WORKING)
+        self._poll: Arguments = ()
         self._call = self._sleeps = self._skipped_ns = -1
         self._exited_ns = NEVER
         self._goes_on = self._is_expiring = self._was_paused = False
@@ -106,7 +107,8 @@ class Thread:
             return Wait(hold=reason) if is_alone else WORKING
         if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
             return WORKING
-        if not (self._goes_on and self._is_last(call, arguments, status, 1)):
+        may_go_on = self._goes_on or arguments == self._poll
+        if not (may_go_on and self._is_last(call, arguments, status, 1)):
             self._begin(call, arguments, status)
         self._line, self._runs = line, runs
         self._goes_on = self._was_paused = False
@@ -128,12 +130,13 @@ class Thread:
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
         """Check that this is the last wait still, and no later one with the same arguments.
 
-        A later one shows in how often the thread has gone to sleep since; a stop counts as once.
+        Unless the filter reports it, a later one shows in how often the thread has gone to sleep
+        since; a stop counts as once.
         """
         if arguments != self._last[0] or self._last[1].hold:
             return False
         before, self._sleeps = self._sleeps, int(field(status, _SLEEPS))
-        return call == RESTART or self._sleeps <= before + sleeps_max
+        return call == RESTART or arguments == self._poll or self._sleeps <= before + sleeps_max
 
     def rescale(self, factor: float) -> None:
         """Follow a change of its process's clocks, which stretches durations by ``factor``."""
@@ -160,6 +163,12 @@ class Thread:
         """Forget its wait: it has stopped at a system call of another kind."""
         self.wait, self._line, self._last = WORKING, b"", ((), WORKING)
         self._goes_on = self._is_expiring = False
+
+    def enters_poll(self, arguments: Arguments) -> None:
+        """Note the start of a wait that the filter reports, or its restart after a stop."""
+        last = self._last if self._goes_on and arguments == self._last[0] else ((), WORKING)
+        self.woke()
+        self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
         """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""

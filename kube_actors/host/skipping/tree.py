@@ -89,9 +89,9 @@ class Tree:
 
     def _stopped_in_call(self, thread: Thread, event: int) -> int:
         process = thread.process
-        thread.woke()
         if event == ptrace.SECCOMP_EVENT:
-            return self._answer(process, ptrace.Registers(thread.number))
+            return self._answer(thread, ptrace.Registers(thread.number))
+        thread.woke()
         if not event:
             self.file_times.correct(process, ptrace.Registers(thread.number))
         elif event == ptrace.EXEC_EVENT:
@@ -104,9 +104,13 @@ class Tree:
             self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
         return ptrace.CONT
 
-    def _answer(self, process: Process, registers: ptrace.Registers) -> int:
+    def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
         """Handle a call that the filter reported, and return the request that lets it go on."""
-        call = registers.words[ptrace.ORIG_RAX]
+        call, process = registers.words[ptrace.ORIG_RAX], thread.process
+        if call in seccomp.POLLS:
+            thread.enters_poll(registers.arguments)
+            return ptrace.CONT
+        thread.woke()
         if not process.is_shifted:
             return ptrace.CONT
         if call in STATS:

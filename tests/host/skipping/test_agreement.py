@@ -14,8 +14,8 @@ PROGRAMS = Path(__file__).with_name("programs")
 C = f"-w {PROGRAMS}/waits.c -o waits -pthread -lrt"
 ROWS = {
     # The programs that it needs, the command that builds it, its own, and its number of waits.
-    "C": ("gcc", f"gcc {C}", "./waits", 61),
-    "C, static with musl": ("musl-gcc", f"musl-gcc -static {C}", "./waits", 61),
+    "C": ("gcc", f"gcc {C}", "./waits", 66),
+    "C, static with musl": ("musl-gcc", f"musl-gcc -static {C}", "./waits", 66),
     "Python": ("sleep", "", f"{sys.executable} {PROGRAMS}/waits.py.txt", 10),
     "bash": ("bash", "", f"bash {PROGRAMS}/waits.sh", 7),
     "Node.js": ("node", "", f"node {PROGRAMS}/waits.js", 7),

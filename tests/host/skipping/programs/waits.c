@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/select.h>
 #include <sys/sem.h>
 #include <sys/signalfd.h>
@@ -62,6 +63,18 @@ static void send_after(double share, int number) {
 }
 static long adds_up(double left, double total) { return labs((long)((now() - began + left - total) * 2 / unit)) == 0; }
 static int epoll(void) { return epoll_create1(0); }
+/* An eventfd to which `value` is added after 0.4 units. With 0, a waiter wakes only inside the
+   kernel, as when another worker has accepted the connection. */
+static int nudged(uint64_t value) {
+    int made = eventfd(0, 0);
+    if (fork()) return made;
+    poll(NULL, 0, unit * 400), write(made, &value, 8), poll(NULL, 0, unit * 100);
+    _exit(0);
+}
+static int watching(int descriptor) {
+    int made = epoll();
+    return epoll_ctl(made, EPOLL_CTL_ADD, descriptor, &(struct epoll_event){EPOLLIN}), made;
+}
 static int timed(int socket, int option) {
     setsockopt(socket, SOL_SOCKET, option, &(struct timeval){unit}, sizeof(struct timeval));
     return socket;
@@ -169,6 +182,13 @@ static long status_of_child(void) {
     CASE(ignored_in_select, send_after(0.5, SIGWINCH); return select(0, NULL, NULL, NULL, &(struct timeval){unit})) \
     CASE(ignored_in_futex, send_after(0.5, SIGWINCH); return syscall(SYS_futex, &word, 128, 0, SPAN)) \
     CASE(ignored_in_receive, send_after(0.5, SIGWINCH); return recv(timed(pair[0], SO_RCVTIMEO), &word, 1, 0)) \
+    CASE(nudged_in_poll, return poll(&(struct pollfd){nudged(0), POLLIN}, 1, unit * 1000)) \
+    CASE(nudged_in_ppoll, return ppoll(&(struct pollfd){nudged(0), POLLIN}, 1, SPAN, NULL)) \
+    CASE(nudged_in_epoll, return epoll_wait(watching(nudged(0)), EVENT, 1, unit * 1000)) \
+    CASE(nudged_in_select, fd_set set; int e = nudged(0); FD_ZERO(&set); FD_SET(e, &set); \
+         return select(e + 1, &set, NULL, NULL, &(struct timeval){unit})) \
+    CASE(same_poll_again, uint64_t n; struct pollfd p = {nudged(1), POLLIN}; \
+         while (syscall(SYS_poll, &p, 1, unit * 600, 0L, 0L, 0L)) read(p.fd, &n, 8); return n) \
     CASE(stopped_in_sleep, send_after(0.5, SIGSTOP); return nanosleep(SPAN, NULL)) \
     CASE(stopped_in_epoll, send_after(0.9, SIGSTOP); return epoll_wait(epoll(), EVENT, 1, unit * 99000)) \
     CASE(vfork, if (!vfork()) execlp("sleep", "sleep", arguments[1], NULL); return status_of_child()) \
