@@ -26,7 +26,7 @@ from kube_actors.cli.store import store
 from kube_actors.cli.top import top
 
 _GC_THRESHOLD: Final = 10_000
-"""A command begins with imports. At Python's default of 700, they spend a fifth in collections."""
+"""A command begins with imports. At Python's default of 700, they spend a tenth in collections."""
 
 
 class Commands(SectionedGroup):

@@ -37,11 +37,14 @@ _BEFORE, _AFTER = 3, 12
 """The rows that are unfolded around a fault, the divergence and the last exception."""
 
 
-def write_report(verdict: Verdict, directory: str | Path, title: str = "operator") -> Path:
+def write_report(
+    verdict: Verdict, directory: str | Path, title: str = "operator", *, is_complete: bool = True
+) -> Path:
     """Write ``report.html`` and return its path. Raises OSError.
 
     Beside it go ``junit.xml`` and, for each finding, warning and the fault-free run, the requests
-    as JSON lines, the log, the simulator's timeline page and a Perfetto trace.
+    as JSON lines, the log, the simulator's timeline page and a Perfetto trace. Without
+    ``is_complete``, the report says that the search was stopped, and is not green.
     """
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
@@ -74,7 +77,7 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
     ]
     evidence = verdict.evidence if verdict.test else None
     report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
-    return report.write(directory, _cases(verdict))
+    return report.write(directory, _cases(verdict), is_complete=is_complete)
 
 
 def operator_name(test: OperatorTest) -> str:

@@ -7,7 +7,10 @@ import subprocess
 import sys
 
 import pytest
+from click.testing import CliRunner
 
+from kube_actors.cli import main
+from kube_actors.cli.campaign_options import CampaignOptions
 from tests.soak.test_verdict import app
 
 pytestmark = [pytest.mark.system, pytest.mark.skipif(os.name != "posix", reason="needs signals")]
@@ -45,3 +48,17 @@ def test_sigterm_keeps_the_findings(command, cue, tmp_path):
     assert "Traceback" not in errors
     assert "<failure" in (tmp_path / "out" / "junit.xml").read_text("utf-8")
     assert list(scratch.iterdir()) == []
+
+
+def test_an_interrupted_campaign_without_findings_has_no_green_report(tmp_path, monkeypatch):
+    expired = CampaignOptions.expired
+
+    def interrupt_at_once(campaign):
+        campaign.interrupt()
+        return expired(campaign)
+
+    monkeypatch.setattr(CampaignOptions, "expired", interrupt_at_once)
+    command = ["sim", "run", "--scenario", "raft-3", "--runs", "50", "--report", str(tmp_path)]
+    assert CliRunner().invoke(main, command).exit_code == 130
+    assert "stopped early" in (tmp_path / "report.html").read_text("utf-8")
+    assert "<error" in (tmp_path / "junit.xml").read_text("utf-8")

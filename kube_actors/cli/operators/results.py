@@ -60,7 +60,8 @@ class SearchOutput:
             echo_report(f"\n# pytest tests that fail until the findings are fixed\n{tests}\n")
         if report := campaign.report:
             title = operators.operator_name(verdict.test) if verdict.test else "operator"
-            echo(f"report: {operators.write_report(verdict, report, title)}")
+            page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
+            echo(f"report: {page}")
         campaign.finish(
             verdict.evidence,
             (),

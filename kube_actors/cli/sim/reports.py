@@ -76,7 +76,7 @@ def write_pages(
     )
     cases = [junit.Case(f"{f.scenario} seed {f.seed}", f.text, details=f.lines()) for f in found]
     cases += [junit.Case(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound)]
-    page = report.write(directory, cases)
+    page = report.write(directory, cases, is_complete=not campaign.interrupted)
     shutil.copyfile(page, directory / "campaign.html")  # Its name in earlier releases.
     (directory / "campaign.json").write_text(
         campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest), "utf-8"

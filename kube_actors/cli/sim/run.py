@@ -96,7 +96,7 @@ def run(
         mutant=mutant,
         expired=campaign.expired,
     )
-    campaign.interrupted |= done.interrupted
+    done.interrupted = campaign.interrupted = campaign.interrupted or done.interrupted
     progress.end(done)
     if campaign.report is not None:
         command = "kube-actors " + shlex.join(sys.argv[1:])

@@ -9,7 +9,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TypeAlias
 
-from attrs import Factory, field, frozen
+from attrs import Factory, evolve, field, frozen
 
 from kube_actors.simulation.evidence import Evidence
 from kube_actors.simulation.report import junit
@@ -152,8 +152,22 @@ class Report:
         """Return the page as HTML."""
         return render_template("report.html", title=self.title, report=self)
 
-    def write(self, directory: Path, cases: Iterable[junit.Case], suite: str = "") -> Path:
-        """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError."""
+    def write(
+        self,
+        directory: Path,
+        cases: Iterable[junit.Case],
+        suite: str = "",
+        *,
+        is_complete: bool = True,
+    ) -> Path:
+        """Write ``report.html`` and ``junit.xml``, and return the page's path. Raises OSError.
+
+        A campaign that is not complete has not passed, in either file.
+        """
+        if not is_complete:
+            stopped = evolve(self, verdict=f"stopped early; {self.verdict}", passed=False)
+            rest = junit.Case("the remaining runs", error="the campaign was stopped early")
+            return stopped.write(directory, [*cases, rest], suite)
         directory.mkdir(parents=True, exist_ok=True)
         (directory / "junit.xml").write_text(junit.render(suite or self.title, cases), "utf-8")
         page = directory / "report.html"
