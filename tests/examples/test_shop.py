@@ -23,7 +23,7 @@ def search(*arguments):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize(("bug", "seed"), [("retry", "0"), ("fencing", "2"), ("fsync", "6")])
+@pytest.mark.parametrize(("bug", "seed"), [("retry", "0"), ("fencing", "8"), ("fsync", "6")])
 def test_a_seed_shows_the_bug_and_passes_without_it(bug, seed):
     found = search("--bug", bug, "--seed", seed, "--runs", "1")
     assert f"seed {seed}: always {BROKEN[bug]!r}" in found.stderr
