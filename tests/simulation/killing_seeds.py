@@ -67,7 +67,7 @@ RAFT = {
 STORE = {
     "an empty disk founds after a while": (0, "history-whole"),
     "one founder's word is enough": (3, "store-heals"),
-    "only what is applied is known": (2, "history-whole"),
+    "only what is applied is known": (2, "answers-fresh"),
     "a store's place is rebuilt under its old number": (1, "store-heals"),
     "a store's disk forgets what was synced": (0, "answers-fresh"),
     "a store's member serves what is damaged": (11, "crash"),
