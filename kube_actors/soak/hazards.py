@@ -1,4 +1,4 @@
-"""What a real cluster may do to the application although this run did not show it. Pure.
+"""Hazards: harm that a real cluster may do although this run did not show it. Pure.
 
 Each hazard becomes a warning row of the verdict. It does not fail the run.
 """

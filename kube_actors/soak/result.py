@@ -33,7 +33,7 @@ class Holdup(NamedTuple):
 
 
 class Hazard(NamedTuple):
-    """What a real cluster may do to a Service or a workload, and what prevents it."""
+    """A harm that a real cluster may do to a Service or a workload, with its remedy."""
 
     subject: str
     cause: str

@@ -1,4 +1,4 @@
-"""What the cluster's Events and pod conditions said about each workload, and for how long. Pure."""
+"""Signals: the Events and pod conditions of each workload, with their durations. Pure."""
 
 import math
 import re

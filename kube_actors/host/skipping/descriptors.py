@@ -49,7 +49,7 @@ class _Socket:
 
     @property
     def awaits_kernel(self) -> bool:
-        """Whether the socket has a TCP timer in the kernel that must be followed."""
+        """True if the socket has a TCP timer in the kernel that must be followed."""
         timers = self.connection
         return timers is not None and (timers.holds or timers.due_ns != NEVER)
 

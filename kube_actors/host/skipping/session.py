@@ -86,7 +86,7 @@ class Session:
 
     @property
     def is_active(self) -> bool:
-        """Whether the session is open and belongs to this process, not to its parent."""
+        """True if the session is open and belongs to this process, not to its parent."""
         return self._pid == os.getpid() and self._channel.fileno() >= 0
 
     def tell(self, *request: object) -> None:

@@ -44,18 +44,18 @@ class Info(NamedTuple):
 
     @property
     def may_send(self) -> bool:
-        """Whether the connection has unsent bytes and the peer's window is open."""
+        """True if the connection has unsent bytes and the peer's window is open."""
         return self.unsent_bytes > 0 and self.window > 0
 
     @property
     def is_stalled(self) -> bool:
-        """Whether the connection awaits an acknowledgement from the peer's kernel."""
+        """True if the connection awaits an acknowledgement from the peer's kernel."""
         awaits = self.state == SYN_SENT or self.unacknowledged > 0 or self.may_send
         return awaits and self.state not in (_CLOSED, LISTENING)
 
     @property
     def has_retried(self) -> bool:
-        """Whether the connection's retransmission timer has expired without an answer."""
+        """True if the connection's retransmission timer has expired without an answer."""
         return self.retransmits > 0 or self.backoff > 0
 
 
