@@ -1,13 +1,16 @@
 """Skipped time against real time, on gunicorn, Celery, Redis and PostgreSQL (examples/orders).
 
     python -m benchmarks.simulation.real_applications [--runs N] [--hours H] [--no-real-time]
+        [--all-services]
 
-The node of Redis is killed for seven minutes, under one write a second. That run is made once in
-real time, in a second process, and N times on skipped time. Speed is cluster seconds per real
-second, from the kill to the end of the run, and for the whole run with its start. Then it runs
-for H hours without a fault, an hour at a time, and each failed request or probe, restart and
-election is counted. It exits with 1 if there is one. Every fourth hour has the same load. The
-others have a write every ten seconds, which leaves longer waits to skip.
+The node of Redis is killed for seven minutes, under one request a second: a write to the shop.
+With --all-services, PostgreSQL and Redis each get a connection a second too, as in a default chaos
+run. That run is made once in real time, in a second process, and N times on skipped time. Speed is
+cluster seconds per real second, from the kill to the end of the run, and for the whole run with
+its start. Then it runs for H hours without a fault, an hour at a time, and each failed request or
+probe, restart and election is counted. It exits with 1 if there is one. Every fourth hour sends
+each Service a request a second. The others send one every ten seconds, which leaves longer waits
+to skip.
 """
 
 import argparse
@@ -16,6 +19,7 @@ import multiprocessing
 import sys
 import time
 from collections import Counter
+from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -33,6 +37,7 @@ from kube_actors.soak.runner import ChaosRun
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "orders"
 KILL_S, HOUR_S, LOOK_S = 420.0, 3600.0, 600.0
+DATABASES = ("postgres", "redis")
 
 
 def make_plan(*, skip_idle: bool) -> Plan:
@@ -71,8 +76,9 @@ class NodeKill(ChaosRun):
         return super().outcome()
 
 
-def kill_node(skip_idle: bool, kill_s: float) -> Measured:
-    began_s, run = time.monotonic(), NodeKill(make_plan(skip_idle=skip_idle), 0)
+def kill_node(skip_idle: bool, kill_s: float, excluded: Sequence[str]) -> Measured:
+    plan = evolve(make_plan(skip_idle=skip_idle), excluded=excluded)
+    began_s, run = time.monotonic(), NodeKill(plan, 0)
     run.kill_s = kill_s
     result = run.execute()
     if result.violation:
@@ -127,10 +133,12 @@ def run_quietly(seed: int) -> Counter[str]:
     return run.trouble
 
 
-def compare(runs: int, kill_s: float, *, with_real_time: bool) -> list[Row]:
+def compare(
+    runs: int, kill_s: float, excluded: Sequence[str], *, with_real_time: bool
+) -> list[Row]:
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
-        reference = pool.submit(kill_node, False, kill_s) if with_real_time else None
-        skipped = [kill_node(True, kill_s) for _ in range(runs)]
+        reference = pool.submit(kill_node, False, kill_s, excluded) if with_real_time else None
+        skipped = [kill_node(True, kill_s, excluded) for _ in range(runs)]
     rows = [
         Row("speed from the kill", median([run.speed for run in skipped]), "times real time"),
         Row("outage on skipped time", median([run.outage_s for run in skipped]), "s"),
@@ -152,6 +160,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=20)
     parser.add_argument("--hours", type=int, default=20)
     parser.add_argument("--no-real-time", action="store_true")
+    parser.add_argument("--all-services", action="store_true", help="three requests a second")
     parser.add_argument("--smoke", action="store_true", help="seconds, and nothing in real time")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
@@ -161,7 +170,8 @@ def main() -> None:
     if given.smoke:
         runs, hours, kill_s = 1, 0, 5.0
     with_real_time = not (given.smoke or given.no_real_time)
-    rows = compare(runs, kill_s, with_real_time=with_real_time) if runs else []
+    excluded = () if given.all_services else DATABASES
+    rows = compare(runs, kill_s, excluded, with_real_time=with_real_time) if runs else []
     trouble = sum((run_quietly(seed) for seed in range(hours)), Counter[str]())
     for what in ("failed requests", "failed probes", "restarts", "elections") if hours else ():
         rows.append(Row(what, trouble[what], f"in {hours} hours"))

@@ -57,7 +57,7 @@ class Process:
     """A traced process. Its methods raise OSError once it has ended.
 
     Attributes:
-        cpu_ns: Its CPU time when its threads were last read.
+        cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
         has_run: Whether it has run since its descriptors were last read.
         has_connected: Whether it has called ``connect`` since then.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.

@@ -62,7 +62,7 @@ class Thread:
         line = os.pread(self._files[0], 256, 0)
         if line == self._line or (self.is_paused and not line.startswith(b"running")):
             return True
-        self.wait = WORKING
+        self.wait, self.process.cpu_ns = WORKING, -1
         return False
 
     def read(self) -> Wait:
@@ -152,6 +152,7 @@ class Thread:
     def expire(self) -> None:
         """End its wait, which is due, unless the kernel does that at this moment anyway."""
         process, wait, self.wait = self.process, self.wait, WORKING
+        process.cpu_ns = -1
         is_late = wait.is_absolute or process.adjustment.drift
         if not is_late and self._skipped_ns == process.shared.skipped_ns:
             return

@@ -24,7 +24,7 @@ from kube_actors.host.skipping.vdso import can_shift_now
 from kube_actors.host.skipping.waits import WORKS
 
 _PAUSE_MIN_NS, _PAUSE_MAX_NS = 80_000, 2_000_000
-_READ_ALL_NS: Final = 4_000_000
+_READ_ALL_NS: Final = 8_000_000
 """While threads work, all are read this often. A wait may end that much later than it should."""
 _SLACK_SHARE, _SLACK_MAX_NS = 0.2, 50_000_000
 """How much later a wait may end, so that one jump serves several."""
@@ -101,12 +101,7 @@ class Tracer:
     def _round(self) -> str:
         """Jump if all wait, and end the waits that are due. Return what held the clock, or ""."""
         hold = self._read_threads()
-        timed = [
-            thread
-            for threads in self._tree.threads.values()
-            for thread in threads.values()
-            if thread.wait.due_ns != NEVER
-        ]
+        timed = [thread for thread in self._tree.all_threads if thread.wait.due_ns != NEVER]
         if self._fire(timed):
             return WORKS
         hold = hold or self._other_hold() or self._jump(timed)
@@ -122,10 +117,12 @@ class Tracer:
                 cpu_ns = time.clock_gettime_ns(process.cpu_clock)
             except OSError:
                 return WORKS
-            has_run, process.cpu_ns = cpu_ns != process.cpu_ns, cpu_ns
-            process.has_run |= has_run
+            if cpu_ns == process.cpu_ns:
+                continue
+            process.cpu_ns, process.has_run = cpu_ns, True
             for thread in self._tree.threads[pid].values():
-                if (has_run or thread.wait.hold) and (hold := thread.read().hold):
+                if hold := thread.read().hold:
+                    process.cpu_ns = -1
                     if hold == WORKS:
                         self._working.append(thread)
                     else:
@@ -144,11 +141,10 @@ class Tracer:
         """Threads are read one by one. If one woke another meanwhile, it has used CPU time."""
         tree = self._tree
         try:
-            for threads in tree.threads.values():
-                for thread in threads.values():
-                    if not thread.still_sleeps():
-                        self._working = [thread]
-                        return False
+            for thread in tree.all_threads:
+                if not thread.still_sleeps():
+                    self._working = [thread]
+                    return False
             is_same = all(
                 time.clock_gettime_ns(process.cpu_clock) == process.cpu_ns
                 for process in tree.processes.values()

@@ -20,6 +20,7 @@ class Tree:
     Attributes:
         processes: By their IDs. The root leaves it when it ends.
         threads: The threads of each process, by their IDs.
+        all_threads: A view of the threads of all processes.
     """
 
     def __init__(self, root: int, clock: SharedClock) -> None:
@@ -27,7 +28,7 @@ class Tree:
         self.processes = {root: self.root}
         self.threads: dict[int, dict[int, Thread]] = {root: {}}
         self._by_number: dict[int, Thread] = {}
-        self._traced = {root}
+        self.all_threads, self._traced = self._by_number.values(), {root}
         self._foreign = frozenset(self.root.descriptors().values())
         self.timers, self.file_times = Timers(self.processes.values), FileTimes()
         self.descriptors = Descriptors(root, self._foreign, self._traced)
