@@ -13,7 +13,7 @@ from kube_actors.soak.plan import Limits, Plan, Probe
 from kube_actors.soak.report import finding_of, total_evidence, write_report
 from kube_actors.soak.requests_file import read_requests
 from kube_actors.soak.result import Result
-from kube_actors.soak.runner import Interrupted, run_once, run_seed
+from kube_actors.soak.seeds import Interrupted, run_once, run_seed
 from kube_actors.soak.summary import HEAD, headline, outages, table
 from kube_actors.soak.unused_input import unused_faults
 from kube_actors.soak.verdict import Row, remarks, worst_rows

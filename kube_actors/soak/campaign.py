@@ -17,7 +17,8 @@ from kube_actors.soak.moves import MOVED, kills_after_moves, more_rollouts, move
 from kube_actors.soak.plan import Plan
 from kube_actors.soak.remedies import Remedy, as_written, patched
 from kube_actors.soak.result import Result
-from kube_actors.soak.runner import ChaosRun, repeated, run_seed
+from kube_actors.soak.runner import ChaosRun
+from kube_actors.soak.seeds import repeated, run_seed
 from kube_actors.soak.verdict import Row, compared, patches_of
 
 T = TypeVar("T")

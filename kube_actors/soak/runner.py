@@ -1,7 +1,6 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -10,7 +9,6 @@ import anyio
 from anyio.abc import TaskStatus
 from attrs import evolve
 
-from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, Timings
@@ -19,14 +17,12 @@ from kube_actors.faults import (
     Drain,
     Entry,
     RolloutRestart,
-    Schedule,
     UnknownTarget,
     UnsupportedFault,
 )
 from kube_actors.host import is_skipping, skipped_time, skipping_status
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
-from kube_actors.simulation import minimize
 from kube_actors.simulation.runner import ClusterRun, CoalescingLoop, settle
 from kube_actors.soak import application, real_pods
 from kube_actors.soak.application import READY, WORKLOAD_PLURALS, Application, Objects
@@ -39,25 +35,26 @@ from kube_actors.soak.checks import (
     violated_properties,
 )
 from kube_actors.soak.diagnosis import why_not_ready
-from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
+from kube_actors.soak.dialer import SCRIPTED, Dialer
 from kube_actors.soak.events import event_lines
 from kube_actors.soak.experiments import Experiment, combination
 from kube_actors.soak.hazards import find_hazards
 from kube_actors.soak.load import Load, require_port
 from kube_actors.soak.machine_trouble import describe_stall, spoiling_stall, unstartable
 from kube_actors.soak.misses import may_miss
+from kube_actors.soak.monitors import watch_drains, write_canary
 from kube_actors.soak.outage_causes import describe_state
 from kube_actors.soak.placement import Placement, Rehearsal
 from kube_actors.soak.plan import Limits, Plan, Requests
 from kube_actors.soak.pod_logs import PodLogs
-from kube_actors.soak.result import Hazard, Hit, Holdup, Result
+from kube_actors.soak.result import Hazard, Hit, Result
 from kube_actors.soak.signals import read_signals
 from kube_actors.soak.storage import simulate_provisioners
 from kube_actors.soak.subjects import await_answers, choose_subjects
 from kube_actors.soak.unused_input import ignored_annotations
 from kube_actors.soak.writer import Unchecked, Writer
 
-_PERIOD_S: Final = 1.0
+_TAIL_S: Final = 1.0
 _KERNEL_TIMERS: Final = (
     "TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an outage may "
     "depend on one, measure it again with --real-time"
@@ -65,75 +62,7 @@ _KERNEL_TIMERS: Final = (
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
 _RATE: Final = 10.0
-_SHRINK_RUNS_MAX: Final = 20
-_REPEATS: Final = 2
 _FIRST_WRITE_S: Final = 60.0
-_CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chaos-run"}}
-_APPLICATION_TARGETS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
-
-
-class Interrupted(KeyboardInterrupt):
-    """Ctrl-C came while a failure was repeated or minimized. ``result`` is the failing run."""
-
-    def __init__(self, result: Result) -> None:
-        super().__init__()
-        self.result = result
-
-
-@contextmanager
-def _keeping(result: Result) -> Iterator[None]:
-    try:
-        yield
-    except KeyboardInterrupt:
-        raise Interrupted(result) from None
-
-
-def run_once(plan: Plan, seed: int) -> Result:
-    """Run a chaos test once in a new cluster, with the given random seed.
-
-    Raises ValueError or StatusError if the plan is invalid.
-    """
-    return ChaosRun(plan, seed).execute()
-
-
-def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
-    """Run a chaos test with one seed and, if it fails, minimize its fault schedule.
-
-    Returns the smallest failing run that was found. A run in real time is repeated instead.
-    """
-    result = run_once(plan, seed)
-    result = repeated(plan, result, partial(run_once, plan, seed))
-    if (found := result.violation) is None or plan.real_time or result.set_up_error or not shrink:
-        return result
-
-    def reproduce(entries: tuple[Entry, ...]) -> Result | None:
-        try:
-            again = run_once(evolve(plan, schedule=Schedule(entries)), seed)
-        except ValueError:
-            return None
-        return again if again.violation and again.violation.invariant == found.invariant else None
-
-    def shorter(entry: Entry) -> Entry | None:
-        for_s = entry.for_s or 0
-        return evolve(entry, for_s=round(for_s / 2, 2)) if for_s > 2 else None
-
-    entries = result.schedule.entries
-    with _keeping(result):
-        least = minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX)
-    return least.failure
-
-
-def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
-    """If a run failed, ``run`` it again as often as the plan says, and count the recurrences."""
-    if result.violation is None or result.set_up_error:
-        return result
-    repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
-    with _keeping(result):
-        violations = [run().violation for _ in range(repeats)]
-    same = [
-        found for found in violations if found and found.invariant == result.violation.invariant
-    ]
-    return evolve(result, repeats=repeats, recurrences=len(same))
 
 
 async def _apply(plan: Plan, client: Client) -> None:
@@ -333,13 +262,13 @@ class ChaosRun(ClusterRun[Result]):
         self._mirror.on_change = self._changed
         self._changed({"pods"})
         self.tasks.start_soon(self._load.run, self.tasks)
-        self.tasks.start_soon(self._write_canary)
+        self.tasks.start_soon(partial(write_canary, self, result, skip_idle=plan.skip_idle))
         if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
-            self.tasks.start_soon(self._watch_drains)
+            self.tasks.start_soon(watch_drains, self, result)
         endless = any(
             entry.for_s is None and entry.fault.spec.lasting for entry in schedule.entries
         )
-        await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _PERIOD_S))
+        await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _TAIL_S))
 
     async def recover(self) -> None:
         """Wait for the rollouts that the faults began, and until all is well."""
@@ -517,41 +446,3 @@ class ChaosRun(ClusterRun[Result]):
         if failing := self._load.failing(lost):
             return failing
         return (text, "") if (text := check_failure(checks, objects)) else None
-
-    async def _write_canary(self) -> None:
-        """Time a write each second; each tenth second while no fault has hit the control plane."""
-        series = self._result.requests["API"] = []
-        first_s = anyio.current_time()
-        while True:
-            began_s, succeeded = self.now_s, False
-            canary = {**_CANARY, "data": {"time": f"{began_s:.3f}"}}
-            with anyio.move_on_after(REQUEST_S), suppress(StatusError, ActorError):
-                await self.cluster.client.apply(canary, namespace="kube-system")
-                succeeded = True
-            series.append((began_s, self.now_s - began_s, succeeded))
-            for _ in range(10 if succeeded else 1):
-                # On skipped time, stay in step with the load, so that one jump serves both.
-                late_s = (anyio.current_time() - first_s) % _PERIOD_S * self._plan.skip_idle
-                await anyio.sleep(_PERIOD_S - late_s)
-                hit = (name for found in self.injections.values() for name in found.handle.targets)
-                if not all(name.startswith(_APPLICATION_TARGETS) for name in hit):
-                    break
-
-    async def _watch_drains(self) -> None:
-        result = self._result
-        while True:
-            await anyio.sleep(_PERIOD_S)
-            for injection in self.injections.values():
-                handle = injection.handle
-                if not (handle.active and isinstance(handle.fault, Drain)):
-                    continue
-                for name, changes in result.pods.items():
-                    waits = [
-                        handle.pending[p.name] for p in changes[-1][1] if p.name in handle.pending
-                    ]
-                    known = result.holdups.get(name, Holdup("", 0.0, ""))
-                    waited_s = self.now_s - injection.begin_s
-                    if waits and waited_s > known.duration_s:
-                        result.holdups[name] = Holdup(str(handle.fault), waited_s, max(waits))
-                    elif not waits and known.drain in ("", str(handle.fault)):
-                        result.holdups[name] = known._replace(refusal="")
