@@ -5,13 +5,14 @@ import logging
 import os
 import signal
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from kube_actors.actor.loop import collector
 from kube_actors.simulation import backend_options
 
 # The same examples every time: a run that fails, fails again. `make soak` looks for new ones.
@@ -80,14 +81,12 @@ def pytest_collection():
         gc.enable()
 
 
-gc.unfreeze = Mock(wraps=gc.unfreeze)
+# A command that runs in this process would unfreeze the whole suite, which takes a second to scan.
+collector.gc = SimpleNamespace(**{**vars(gc), "unfreeze": lambda: None})
 
 
 @pytest.fixture(autouse=True)
 def freeze_heap():
     """A seeded run begins with a full collection, which need not scan what other tests loaded."""
-    # A command that has run in this process has unfrozen it all, which takes a second to scan.
-    if not gc.unfreeze.called:
-        gc.collect()
-    gc.unfreeze.reset_mock()
+    gc.collect()
     gc.freeze()

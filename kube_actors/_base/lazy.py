@@ -20,6 +20,7 @@ from kube_actors._base.compat_hooks import old_names
 _FROZEN_BY_PYTHON_MAX = 1000
 """Python 3.12 starts with a few hundred frozen objects; ``gc.freeze`` adds many thousands."""
 _package_code: dict[str, CodeType] = {}
+_has_frozen = False
 
 
 def lazy_exports(package: str) -> Callable[[str], Any]:
@@ -65,6 +66,13 @@ def lazy_imports(package: str) -> dict[str, tuple[str, str]]:
     return found
 
 
+def _program_freezes() -> bool:
+    """Check for a use of ``gc.freeze``. One is remembered, since counting visits every object."""
+    global _has_frozen  # noqa: PLW0603
+    _has_frozen = _has_frozen or gc.get_freeze_count() > _FROZEN_BY_PYTHON_MAX
+    return _has_frozen
+
+
 def import_uncollected(name: str) -> ModuleType:
     """Import a large package without garbage collections, which would find next to nothing.
 
@@ -76,7 +84,7 @@ def import_uncollected(name: str) -> ModuleType:
     try:
         return import_module(name)
     finally:
-        if gc.get_freeze_count() <= _FROZEN_BY_PYTHON_MAX:
+        if not _program_freezes():
             gc.freeze()
             gc.unfreeze()
         gc.enable()

@@ -63,21 +63,32 @@ async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list
         return await cluster.store.current_revision() - before, await story(cluster)
 
 
+STORIES = {
+    "eviction": eviction,
+    "eviction-read": partial(eviction, read=True),
+    "failover": failover,
+    "master": partial(failover, part="master"),
+    "reading": reading,
+}
+
+
 @pytest.mark.system
-@pytest.mark.parametrize("seed", range(5))
-@pytest.mark.parametrize(
-    "story",
-    [
-        pytest.param(eviction, id="eviction"),
-        pytest.param(partial(eviction, read=True), id="eviction-read"),
-        pytest.param(failover, id="failover"),
-        pytest.param(partial(failover, part="master"), id="master"),
-        reading,
-    ],
-)
-def test_times_are_the_same_with_far_fewer_writes(story: Any, seed: int) -> None:
+@pytest.mark.parametrize(("seed", "story"), list(enumerate([*STORIES, *STORIES])))
+def test_times_are_the_same_with_far_fewer_writes(story: str, seed: int) -> None:
+    assert_same_times(STORIES[story], seed)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("story", STORIES)
+def test_times_are_the_same_with_new_seeds(story: str, first_seed: int) -> None:
+    for seed in range(first_seed, first_seed + 5):
+        assert_same_times(STORIES[story], seed)
+
+
+def assert_same_times(story: Any, seed: int) -> None:
+    idle_s = 71.3 + seed % 5 * 1.7 + seed % 2 * 0.6
     run = partial(kube_actors.run, virtual_time=True, seed=seed)
-    eager, lazy = (run(after_idling, story, 71.3 + seed * 1.7, lazy) for lazy in (False, True))
+    eager, lazy = (run(after_idling, story, idle_s, lazy) for lazy in (False, True))
     assert lazy[1] == pytest.approx(eager[1], abs=0.001)
     assert lazy[0] < eager[0] / 3
 

@@ -17,6 +17,13 @@ class Cycle:
         self.self = self
 
 
+@pytest.fixture
+def really_unfreezes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Undo what the suite's conftest does for speed."""
+    monkeypatch.setattr(collector, "gc", gc)
+
+
+@pytest.mark.usefixtures("really_unfreezes")
 def test_gc_survivors_are_not_scanned_again() -> None:
     old = Cycle()
     with short_collections():
@@ -28,6 +35,7 @@ def test_gc_survivors_are_not_scanned_again() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("really_unfreezes")
 def test_frozen_garbage_is_collected_when_the_heap_doubles(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
