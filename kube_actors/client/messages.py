@@ -128,8 +128,8 @@ class ShutDown:
 class StopContainers:
     """A request to a kubelet to stop its containers within ``grace_s``, and start no others.
 
-    Unlike after ``ShutDown``, the pods do not fail: they run again when the node does. The kubelet
-    replies once the containers have exited.
+    Unlike after ``ShutDown``, only pods that cannot restart fail: the others run again when the
+    node does. The kubelet replies once the containers have exited.
     """
 
     grace_s: float

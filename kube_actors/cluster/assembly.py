@@ -52,7 +52,7 @@ from kube_actors.cluster.readiness import (
     start_in_batches,
     wait_ready,
 )
-from kube_actors.cluster.shutdown import stopping_containers
+from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
@@ -84,6 +84,7 @@ class Assembly(Lifecycle):
     _network: MemoryNetwork | None
     _ready_timeout_s: float
     _seed: int
+    _shutdown: ShutdownRecord
 
     _has_run = False
 
@@ -117,6 +118,7 @@ class Assembly(Lifecycle):
         with (
             self._loop.hosting(self),
             cluster_directory(self.config.data_dir) as self._files,
+            self._shutdown.kept_in(self.config.data_dir),
             serving(at_once),
             self._following_processes(),
         ):
@@ -211,10 +213,12 @@ class Assembly(Lifecycle):
             )
         self._has_run = True
         stopped = machines.values() if is_durable else ()
-        async with stopping_containers(self.system, stopped, timings.shutdown_grace_s):
+        grace_s, is_recorded = timings.shutdown_grace_s, self.config.data_dir is not None
+        async with stopping_containers(self.system, stopped, grace_s, is_recorded=is_recorded):
             try:
                 yield
             finally:
+                self._shutdown.machines = frozenset(machines) - self.faults.powered_off
                 if self._programs is not None:
                     self._programs.programs.storage.is_closing = True
 
@@ -337,6 +341,7 @@ class Assembly(Lifecycle):
             node = attrs.evolve(node, programs=self._programs_wiring())
         machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")
         machine.is_simulated = not node.real
+        machine.was_shut_down = node.name in self._shutdown.machines
         machine.has_own_network = node.network is not None
         self.faults.machines[node.name] = machine
         run = partial(run_node, system, node, machine, self._files, self.config.images)

@@ -56,6 +56,7 @@ from kube_actors.cluster.readiness import (
     node_state,
     node_states,
 )
+from kube_actors.cluster.shutdown import ShutdownRecord
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.cluster.store_administration import StoreAdministration
@@ -192,7 +193,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         restored = _restore(snapshot, masters, self._seed, in_memory=in_memory)
         self._keeps_store = engine is None and disk is None
         self._disks = StoreDisks(self.config.data_dir, disk, restored)
-        self._engine = engine
+        self._engine, self._shutdown = engine, ShutdownRecord()
         self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
 
     @classmethod

@@ -245,6 +245,7 @@ async def _run_kubelet(
         lazy_leases=plan.lazy_leases,
         check_references=plan.check_references,
         awaits_attachments=plan.awaits_attachments,
+        follows_shutdown=machine.was_shut_down and not machine.kubelet_started,
         lease_renew_s=timings.node_heartbeat_s,
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,

@@ -44,6 +44,8 @@ class KubeletConfig:
 
     With ``check_references``, a simulated container needs its ConfigMaps and Secrets as a real one
     does. ``awaits_attachments`` is false in a cluster where no controller attaches volumes.
+    ``follows_shutdown`` is true if the node was stopped in good order, and has lost its containers
+    for that reason.
     """
 
     node_name: str
@@ -78,6 +80,7 @@ class KubeletConfig:
     lazy_leases: LazyLeases | None = None
     check_references: bool = False
     awaits_attachments: bool = True
+    follows_shutdown: bool = False
 
     def __attrs_post_init__(self) -> None:
         ip_network(self.pod_cidr)

@@ -21,6 +21,7 @@ from kube_actors.node.lifecycle import (
     Eviction,
     eviction_rank,
     exceeded_limit,
+    shutdown_eviction,
 )
 from kube_actors.node.pods import NodeContext, PodEntry
 from kube_actors.node.serving import UsageMeter, left_of, written_in
@@ -32,7 +33,6 @@ _REPORT_S = 5.0
 _RECLAIM_S = 30.0
 _MAY_LIMIT = re.compile(rb'"sizeLimit"|"ephemeral-storage"')
 _in_thread = partial(anyio.to_thread.run_sync, abandon_on_cancel=True)
-_SHUTDOWN = "Pod was terminated in response to imminent node shutdown."
 
 
 class Evictor:
@@ -163,7 +163,7 @@ class Evictor:
         ):
             pods = self._living(critical=critical)
             for entry in pods:
-                self._evict(entry, Eviction("Terminated", _SHUTDOWN, grace_s))
+                self._evict(entry, shutdown_eviction(grace_s))
             with anyio.move_on_after(grace_s + _REPORT_S):
                 while pods := [each for each in pods if not each.over or each.wanted or each.busy]:  # noqa: ASYNC110
                     await anyio.sleep(_ENDED_POLL_S)

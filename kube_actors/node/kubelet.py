@@ -17,7 +17,7 @@ from kube_actors.client import Client, Informer, Record, ShutDown, StopContainer
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
-from kube_actors.node.lifecycle import node_info_of
+from kube_actors.node.lifecycle import fails_at_reboot, node_info_of, shutdown_eviction
 from kube_actors.node.metrics import MEANINGS, update_node_metrics
 from kube_actors.node.node_reporter import NodeReporter
 from kube_actors.node.pods import (
@@ -30,7 +30,7 @@ from kube_actors.node.pods import (
     PodWorker,
     PodWorkerMetrics,
 )
-from kube_actors.node.runtimes import HostProcesses, ImageLister
+from kube_actors.node.runtimes import ContainerState, HostProcesses, ImageLister
 from kube_actors.node.serving import LogServer, UsageMeter
 from kube_actors.serialization import remove_tree
 
@@ -241,6 +241,11 @@ class Kubelet:
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
         self._allocator.accept(entry, pod)
+        if self._config.follows_shutdown and fails_at_reboot(pod):
+            # The shutdown could not report this: it was cancelled, or no API server answered.
+            runs = self._runtime.containers(entry.uid)
+            if all(run.state is ContainerState.EXITED for run in runs):
+                entry.eviction = shutdown_eviction(0.0)
         if sandbox is not None:
             entry.ip = sandbox.ip
             if sandbox.ip != self._config.node_ip:

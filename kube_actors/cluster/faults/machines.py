@@ -27,6 +27,7 @@ class Machine:
         runtime: A node's container runtime while it is up.
         cache: The watch cache of a master's latest API server.
         kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
+        was_shut_down: Whether it is a node whose previous run ended in good order.
         is_simulated: Whether it is a simulated node of a cluster that runs in one process.
         has_own_network: Whether it is a node of the namespace network.
     """
@@ -43,6 +44,7 @@ class Machine:
     kubelet_started: bool = False
     is_simulated: bool = False
     has_own_network: bool = False
+    was_shut_down: bool = False
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.

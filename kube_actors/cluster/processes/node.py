@@ -47,7 +47,7 @@ from kube_actors.cluster.processes.discovery import KnownMasters, discovery_addr
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
-from kube_actors.cluster.shutdown import stopping_containers
+from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.node.images import Image
 
 READY_POLL_S = 0.05
@@ -127,7 +127,8 @@ class NodeProcess:
         masters = KnownMasters(options.join, options.pki.number(name))
         plan = self._plan(masters.apiservers)
         sweep_scratch()
-        with cluster_directory(options.data_dir) as directory:
+        shutdown, data_dir = ShutdownRecord(), options.data_dir
+        with cluster_directory(data_dir) as directory, shutdown.kept_in(data_dir):
             async with (
                 TcpNetwork(
                     name,
@@ -152,6 +153,7 @@ class NodeProcess:
                     actor, plan.apiservers, user=f"system:node:{name}", groups=("system:nodes",)
                 )
                 machine = Machine(plan.name, uses_cri=options.runtime == "cri")
+                machine.was_shut_down = plan.name in shutdown.machines
                 faults = SharedFaults(root, links, FaultRuleSet(anyio.current_time), machine)
                 actor.spawn(run_agent, system, name, faults)
                 discovery.spawn(masters.follow, discovery, self.network)
@@ -167,8 +169,12 @@ class NodeProcess:
 
                 root.start(Child(plan.name, run, passivates=True))
                 self._machine = machine
-                async with stopping_containers(system, [machine], options.timings.shutdown_grace_s):
-                    yield self
+                grace_s, is_recorded = options.timings.shutdown_grace_s, data_dir is not None
+                async with stopping_containers(system, [machine], grace_s, is_recorded=is_recorded):
+                    try:
+                        yield self
+                    finally:
+                        shutdown.machines = frozenset({plan.name}) - faults.powered_off
 
     def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options

@@ -44,6 +44,7 @@ from kube_actors.node.lifecycle.oom_score import oom_score_adj
 from kube_actors.node.lifecycle.preemption import CRITICAL, PreemptionCandidate, preempted
 from kube_actors.node.lifecycle.restarts import Role, definition_of, is_outdated, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
+from kube_actors.node.lifecycle.shutdown import fails_at_reboot, shutdown_eviction
 from kube_actors.node.lifecycle.status import RESIZING, compute_status
 
 __all__ = [
@@ -83,6 +84,7 @@ __all__ = [
     "definition_of",
     "eviction_rank",
     "exceeded_limit",
+    "fails_at_reboot",
     "images_of",
     "is_outdated",
     "limits_of",
@@ -91,6 +93,7 @@ __all__ = [
     "recover_runs",
     "roles",
     "security_of",
+    "shutdown_eviction",
     "unenforced",
     "unsuited",
     "with_namespaces",

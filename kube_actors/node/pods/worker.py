@@ -38,9 +38,11 @@ from kube_actors.node.lifecycle import (
     StopSandbox,
     compute_status,
     decide,
+    fails_at_reboot,
     hides_exit,
     images_of,
     recover_runs,
+    shutdown_eviction,
     unenforced,
     with_namespaces,
 )
@@ -112,12 +114,17 @@ class PodWorker:
     async def stop_containers(self, grace_s: float) -> None:
         """Stop all containers gracefully and for good; return once the real ones have exited.
 
-        Their exits are not reported: a Job must not complete because its program obeyed SIGTERM.
+        A pod that cannot start again is reported as disrupted, and fails whatever its exit codes:
+        a Job must not complete because its program obeyed SIGTERM. Other exits are not reported.
         """
-        self._halt = Eviction("Terminated", "", grace_s)
+        self._halt = shutdown_eviction(grace_s)
+        failing = [entry for entry in self._pods.values() if fails_at_reboot(entry.object())]
         self._queue.enqueue_all()
         while any(map(self._runs_code, self._pods.values())):  # noqa: ASYNC110
             await anyio.sleep(_EXIT_POLL_S)
+        with anyio.move_on_after(PUBLISH_EXIT_S):
+            while any(entry.busy or entry.wanted for entry in failing):  # noqa: ASYNC110
+                await anyio.sleep(_EXIT_POLL_S)
 
     def _runs_code(self, entry: PodEntry) -> bool:
         return any(
@@ -127,9 +134,14 @@ class PodWorker:
 
     async def _advance_halt(self, entry: PodEntry) -> bool:
         """Do only the steps of a pod's termination that stop containers."""
-        entry.eviction = entry.eviction or self._halt
+        if any(
+            run.state is not ContainerState.EXITED for run in self._runtime.containers(entry.uid)
+        ):
+            entry.eviction = entry.eviction or self._halt
         now, pod = self._clock.now(), entry.object()
         observed = self._observe(entry, pod, now)
+        if fails_at_reboot(pod):
+            self._report(entry, pod, observed, now)
         plan = decide(pod, observed, self._patience, now)
         self._queue.enqueue_at(entry, plan.wake_at)
         stops = tuple(action for action in plan.actions if isinstance(action, Stop | Signal))

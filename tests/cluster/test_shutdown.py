@@ -1,0 +1,127 @@
+"""Every stop in good order is a graceful node shutdown for the pods that cannot start again."""
+
+import shutil
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import anyio
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.api import Object
+from kube_actors.node.lifecycle import fails_at_reboot
+from tests.cluster.few_controllers import only
+
+pytestmark = pytest.mark.anyio
+PODS = """
+apiVersion: batch/v1
+kind: Job
+metadata: {name: report}
+spec:
+  backoffLimit: 0
+  podFailurePolicy: {rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}
+  template:
+    spec: {restartPolicy: Never, containers: [{name: c, image: app}]}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: server}, spec: {containers: [{name: c, image: app}]}}
+"""
+
+
+async def obey(container: Any) -> None:
+    await container.wait_for_stop()
+
+
+def cluster_of(**options: Any) -> Cluster:
+    options = {"images": {"app": obey}, "listen": None, "controllers": only("job"), **options}
+    return Cluster(1, 1, runtime="simulated", **options)
+
+
+async def start_pods(cluster: Cluster) -> None:
+    await cluster.client.apply(PODS)
+    await cluster.wait_for("job/report", "jsonpath={.status.ready}=1")
+    await cluster.wait_for("pod/server", "Ready")
+
+
+async def fate(cluster: Cluster) -> tuple[str, int]:
+    """Return the reason of the DisruptionTarget condition of the Job's pod, and its exit code."""
+    pods = await cluster.client.items("pods", label_selector="job-name=report")
+    [status] = [pod["status"] for pod in pods if pod["status"]["phase"] == "Failed"]
+    reasons = {each["type"]: each.get("reason") for each in status["conditions"]}
+    ended = status["containerStatuses"][0]["state"]["terminated"]
+    return reasons.get("DisruptionTarget", ""), ended["exitCode"]
+
+
+async def test_a_job_goes_on_after_a_stop_but_fails_after_a_crash_of_its_node() -> None:
+    cluster = cluster_of()
+    async with cluster:
+        await start_pods(cluster)
+    async with cluster:
+        assert await fate(cluster) == ("TerminationByKubelet", 137)
+        await cluster.wait_for("job/report", "jsonpath={.status.ready}=1")
+        await cluster.wait_for("pod/server", "Ready")
+        cluster.faults.kill("node/node-1")
+    async with cluster:
+        await cluster.wait_for("job/report", "Failed")
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+@pytest.mark.parametrize(
+    ("end", "expected"),
+    [
+        ("leave", ("TerminationByKubelet", 0)),
+        ("raise", ("TerminationByKubelet", 0)),
+        ("cancel", ("TerminationByKubelet", 137)),
+        pytest.param("cancel", ("TerminationByKubelet", 137), marks=pytest.mark.trio),
+        ("lose quorum", ("TerminationByKubelet", 137)),
+        ("crash", ("", 137)),
+    ],
+)
+async def test_only_a_crash_is_no_disruption(
+    tmp_path: Path, end: str, expected: tuple[str, int]
+) -> None:
+    data = tmp_path / "data"
+    with suppress(LookupError), anyio.CancelScope() as scope:
+        async with cluster_of(data_dir=data) as cluster:
+            await start_pods(cluster)
+            if end == "raise":
+                raise LookupError
+            if end == "cancel":
+                scope.cancel()
+                await anyio.sleep_forever()
+            if end == "lose quorum":
+                cluster.faults.kill("store/1")
+            if end == "crash":
+                data = shutil.copytree(data, tmp_path / "copy")
+    async with cluster_of(data_dir=data) as cluster:
+        assert await fate(cluster) == expected
+
+
+def running(policy: str, state: str = "running", **container: Any) -> Object:
+    status = {"name": "c", "containerID": "1", "state": {state: {"startedAt": None}}}
+    return {
+        "metadata": {"uid": "u"},
+        "spec": {"restartPolicy": policy, "containers": [{"name": "c", **container}]},
+        "status": {"phase": "Running", "containerStatuses": [status]},
+    }
+
+
+RULES = [{"action": "Restart", "exitCodes": {"operator": "In", "values": [137]}}]
+
+
+@pytest.mark.parametrize(
+    ("pod", "fails"),
+    [
+        (running("Never"), True),
+        (running("Always", restartPolicy="Never"), True),
+        (running("Always"), False),
+        (running("OnFailure"), False),
+        (running("Never", "waiting"), False),
+        (running("Never", restartPolicy="Never", restartPolicyRules=RULES), False),
+    ],
+)
+def test_a_reboot_ends_pods_whose_running_containers_do_not_restart(
+    pod: Object, fails: bool
+) -> None:
+    assert fails_at_reboot(pod) == fails
