@@ -13,7 +13,7 @@ nav:
   - Tutorials: [quickstart.md, replace-kind.md, chaos-run.md, operators.md, Write a protocol: lab.md]
   - How-to guides:
       - troubleshooting.md
-      - Use a cluster: [embedding.md, pytest.md, recipes.md, connecting.md, exec.md]
+      - Use a cluster: [embedding.md, servers.md, pytest.md, recipes.md, connecting.md, exec.md]
       - Inject faults: [faults.md, virtual-time.md, skipped-time.md, pod-faults.md, real-pod-faults.md, chaos-mesh.md]
       - Test operators: [operator-setup.md, operator-scenarios.md, operator-stand-ins.md]
       - Run pods: [runtimes.md, simulated-pods.md, python-pods.md, coroutine-pods.md, images.md, networking.md]

@@ -24,6 +24,7 @@ EXAMPLES: Final = {
     "site_operator": "an operator's repository with a Helm chart and one bug",
     "stages.yaml": "KWOK stages for `kube-actors up --stages`",
     "web": "a web server's Deployment, Service and ConfigMap",
+    "workers.py": "one cluster in a web server with several workers (needs starlette, uvicorn)",
 }
 """The files and folders of ``examples/``, with their descriptions."""
 

@@ -27,7 +27,12 @@ from kube_actors.cluster.config_file import (
     expand_groups,
     read_cluster_file,
 )
-from kube_actors.cluster.directory import DataDirectoryError, record_master_count, sweep_scratch
+from kube_actors.cluster.directory import (
+    DataDirectoryError,
+    DataDirectoryInUse,
+    record_master_count,
+    sweep_scratch,
+)
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED, fork_with_loop
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
@@ -48,6 +53,7 @@ __all__ = [
     "Condition",
     "ClusterConfig",
     "DataDirectoryError",
+    "DataDirectoryInUse",
     "Engine",
     "FaultHandle",
     "FaultRule",

@@ -26,6 +26,10 @@ class DataDirectoryError(OSError):
     """The directory cannot be used; the message says why and what to do."""
 
 
+class DataDirectoryInUse(DataDirectoryError):
+    """Another running cluster holds the directory."""
+
+
 @contextmanager
 def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
     """Lock and yield the data directory, or a temporary one that is removed afterwards.
@@ -130,7 +134,7 @@ def _hold(directory: Path) -> int:
         make_private_directory(directory)
         return lock_file(directory / "lock")
     except BlockingIOError:
-        raise DataDirectoryError(
+        raise DataDirectoryInUse(
             f"{directory} is in use by another running cluster: stop that one first"
         ) from None
     except OSError as error:

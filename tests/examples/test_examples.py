@@ -59,4 +59,5 @@ def test_a_lost_answer_tells_two_operators_apart() -> None:
 def test_no_example_is_forgotten() -> None:
     told = {*SAYS, "chaos_test.py", "lost_answer_test.py", "operator_test.py"}
     told.add("gang_scheduler.py")  # tests/plugins/test_reserve_and_permit.py runs it.
+    told.add("workers.py")  # test_workers.py runs it.
     assert {path.name for path in EXAMPLES.glob("*.py")} == told
