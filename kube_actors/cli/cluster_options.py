@@ -1,6 +1,6 @@
 """Builds a cluster from the options that ``up`` and ``run`` share, and from ``--config``."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
@@ -14,9 +14,10 @@ from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
 from kube_actors.cli.image_catalogue import read_images
+from kube_actors.cli.image_notices import reporting_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
-from kube_actors.cli.output import first_error
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.parameters import parse_assignments
 from kube_actors.client import read_manifest
 from kube_actors.cluster import (
@@ -72,6 +73,8 @@ class ClusterOptions:
             raise click.UsageError(
                 "--etcd-listen serves the embedded store: it cannot be combined with --store"
             )
+        if options["scheduler_config"] and not options["scheduler"]:
+            raise click.UsageError("--scheduler-config needs the scheduler, which is switched off")
         self._manifests = [_read_manifest(path) for path in options["manifests"]]
         sweep_scratch()
         return Cluster(
@@ -90,7 +93,9 @@ class ClusterOptions:
             ip_family=options["ip_family"],
             stages=list(options["stages"]),
             admission_plugins=options["enable_admission_plugins"],
-            scheduler=scheduler_of(options),
+            scheduler=options["scheduler"] and scheduler_of(options),
+            controllers=_switches(options["controllers"]),
+            allow_host_ports=options["allow_host_ports"],
             dns=options["dns"],
             check_references=options.get("check_references", False),
             timings=Timings.quick() if options["quick"] else Timings(),
@@ -110,7 +115,11 @@ class ClusterOptions:
     async def serve_extras(
         self, cluster: Cluster, directory: Path, stack: AsyncExitStack
     ) -> list[str]:
-        """Serve the etcd API and the dashboard if they were asked for; return their addresses."""
+        """Serve the etcd API and the dashboard if they were asked for; return their addresses.
+
+        From now on, images that cannot start are reported on standard error.
+        """
+        await stack.enter_async_context(reporting_images(cluster, self["images"], _say))
         lines: list[str] = []
         if listen := listen_of(self._values):
             serving = serve_cluster(cluster, listen, directory / "etcd")
@@ -132,6 +141,11 @@ class ClusterOptions:
                 report(f"applied {obj['kind'].lower()}/{obj['metadata']['name']}")
 
 
+def _say(line: str) -> None:
+    """Print a notice. An indented line is for pasting, so it gets no prefix."""
+    echo(line if line.startswith(" ") else f"kube-actors: {line}", err=True)
+
+
 def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> None:
     """Run ``main`` in a new event loop. A cluster's failure becomes a one-line command error."""
     try:
@@ -149,6 +163,12 @@ def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> N
         raise click.ClickException(
             f"{first_error(failed)} (choose another --listen or --data-dir)"
         ) from None
+
+
+def _switches(lists: Sequence[str]) -> list[str]:
+    """Split the values of ``--controllers``. An empty one runs none, as in Kubernetes."""
+    switches = [name for each in lists for name in each.replace(",", " ").split()]
+    return ["-*"] if lists and not switches else switches
 
 
 def _read_file(path: Path) -> dict[str, Any]:

@@ -68,6 +68,22 @@ from kube_actors.cli.parameters import InputPath
     help="A Raft option of the store, such as pre_vote=false or quorum=flexible:4/2.",
 )
 @click.option("--dns/--no-dns", default=True, help="Serve cluster DNS [default: on].")
+@click.option(
+    "--allow-host-port",
+    "allow_host_ports",
+    type=click.IntRange(1, 65535),
+    multiple=True,
+    metavar="PORT",
+    help="Let pods reach this TCP port of 127.0.0.1 at host.kube-actors.internal; may be repeated.",
+)
+@click.option(
+    "--controllers",
+    multiple=True,
+    metavar="LIST",
+    help="The controllers to run, separated by commas: '*' all (default), '-*' none, "
+    "NAME that one, -NAME not that one.",
+)
+@click.option("--scheduler/--no-scheduler", default=True, help="Run the scheduler [default: on].")
 @flags.dashboard
 @flags.etcd_listener
 @click.option(

@@ -15,7 +15,7 @@ from kube_actors.cli.signals import until_signal, wait_for_signal
 from kube_actors.cluster import (
     Cluster,
 )
-from kube_actors.cluster.drop_in import describe_pods, describe_size
+from kube_actors.cluster.drop_in import describe_pods, describe_size, describe_switches
 from kube_actors.host import runs_processes
 
 
@@ -54,6 +54,8 @@ def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | N
     echo(f"{describe_size(config)} are ready at {cluster.url}")
     if config.pod_network == "auto" or not runs_processes():
         echo(describe_pods(cluster))
+    if switches := describe_switches(config):
+        echo(switches)
     echo(f"the store is {where}")
     if config.masters == 1:
         echo("one master: the cluster cannot survive its failure")

@@ -84,7 +84,6 @@ class Assembly(Lifecycle):
     _network: MemoryNetwork | None
     _ready_timeout_s: float
     _seed: int
-    _shutdown: ShutdownRecord
 
     _has_run = False
 
@@ -209,7 +208,11 @@ class Assembly(Lifecycle):
             # The controllers may first have to wait for the previous leader's Lease to expire.
             patience_s = timings.lease_duration_s + timings.renew_deadline_s
             await wait_for_current_status(
-                self.client, machines, patience_s, owns_store=self._engine is None
+                self.client,
+                machines,
+                patience_s,
+                self.config.runs_controller,
+                owns_store=self._engine is None,
             )
         self._has_run = True
         stopped = machines.values() if is_durable else ()
@@ -281,6 +284,14 @@ class Assembly(Lifecycle):
         """Return the ports of scripted containers to which a program has tried to connect."""
         return list(self._programs.refusals.found.values()) if self._programs else []
 
+    @cached_property
+    def _shutdown(self) -> ShutdownRecord:
+        return ShutdownRecord()
+
+    @cached_property
+    def _attaches(self) -> bool:
+        return self.config.runs_controller("attachdetach")
+
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 
@@ -319,6 +330,7 @@ class Assembly(Lifecycle):
             scheduler=self.config.scheduler,
             controllers=self.config.controllers,
             raft=self.config.raft,
+            schedules=self.config.schedules,
         )
         machine = self.faults.machines[plan.name] = Machine(plan.name)
 
@@ -335,7 +347,7 @@ class Assembly(Lifecycle):
             node,
             lazy_leases=self._lazy_leases,
             check_references=self.config.check_references,
-            awaits_attachments="-attachdetach" not in self.config.controllers,
+            awaits_attachments=self._attaches,
         )
         if self._by_image and not node.real:
             node = attrs.evolve(node, programs=self._programs_wiring())

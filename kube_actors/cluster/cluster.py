@@ -56,7 +56,6 @@ from kube_actors.cluster.readiness import (
     node_state,
     node_states,
 )
-from kube_actors.cluster.shutdown import ShutdownRecord
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.cluster.store_administration import StoreAdministration
@@ -100,7 +99,8 @@ class Cluster(Assembly, PodStreaming, Checks):
         audit: Which API requests are audited, and where the audit events go.
         token_issuers: OIDC issuers whose users may authenticate.
         admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
-        scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``.
+        scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``, or False for no
+            scheduler.
         check_references: Keep a scripted pod from starting while a ConfigMap, Secret or key that
             it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
@@ -110,12 +110,14 @@ class Cluster(Assembly, PodStreaming, Checks):
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
         controllers: Your own ``CustomController``s, which run in the controller manager. One with
-            a built-in controller's name replaces it, and "-NAME" switches a built-in one off.
+            a built-in controller's name replaces it. Strings choose among the built-in ones:
+            "-NAME" switches one off, "-*" all, and "NAME" runs only those that are named.
         scheduler_plugins: Your own ``SchedulerPlugin``s, enabled in every scheduler profile.
         admission: Your own ``Mutating`` and ``Validating`` admission functions.
         raft: The store's ``RaftOptions``, or a dict of them: timeouts, pre-vote, check-quorum and
             the quorum system.
         event_ttl_s: How long an Event is kept after its last write; 0 keeps Events forever.
+        allow_host_ports: TCP ports of 127.0.0.1 that real pods reach at host.kube-actors.internal.
 
     Raises:
         InvalidConfig: An argument is invalid.
@@ -148,7 +150,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         audit: AuditConfig | None = None,
         token_issuers: Sequence[TokenIssuer] = (),
         admission_plugins: Sequence[str] = (),
-        scheduler: SchedulerConfiguration | None = None,
+        scheduler: SchedulerConfiguration | bool | None = None,
         dns: bool = True,
         pod_network: PodNetworkName = "loopback",
         ip_family: IpFamily = "ipv4",
@@ -159,6 +161,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         raft: RaftOptions | Mapping[str, Any] | None = None,
         event_ttl_s: float = EVENT_TTL_S,
         check_references: bool = False,
+        allow_host_ports: Sequence[int] = (),
     ) -> None:
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
@@ -184,16 +187,16 @@ class Cluster(Assembly, PodStreaming, Checks):
             raft=raft,
             event_ttl_s=event_ttl_s,
             check_references=check_references,
+            schedules=scheduler is not False,
+            allow_host_ports=allow_host_ports,
         )
         _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
-        self._ready_timeout_s = ready_timeout_s
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
-        self._network, self._clock = network, clock
+        self._network, self._clock, self._ready_timeout_s = network, clock, ready_timeout_s
         in_memory = data_dir is None and disk is None and not engine
         restored = _restore(snapshot, masters, self._seed, in_memory=in_memory)
         self._keeps_store = engine is None and disk is None
-        self._disks = StoreDisks(self.config.data_dir, disk, restored)
-        self._engine, self._shutdown = engine, ShutdownRecord()
+        self._disks, self._engine = StoreDisks(self.config.data_dir, disk, restored), engine
         self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
 
     @classmethod

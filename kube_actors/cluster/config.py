@@ -19,6 +19,7 @@ from kube_actors.controllers import (
     NODE_MONITOR_PERIOD_S,
     ControllersConfig,
     CustomController,
+    enabled_controllers,
     select_controllers,
 )
 from kube_actors.host import has_posix_processes, runs_processes
@@ -113,8 +114,11 @@ def _controllers(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> No
 
 def scheduler_with(scheduler: Any, plugins: Any) -> Any:
     """Return the scheduler configuration ``scheduler`` with the user's own ``plugins`` enabled."""
-    scheduler = SchedulerConfiguration() if scheduler is None else scheduler
     check_argument(isinstance(plugins, list | tuple), "scheduler_plugins", "a list", plugins)
+    if scheduler is False and plugins:
+        raise InvalidConfig("scheduler_plugins need a scheduler: omit them or scheduler=False")
+    if scheduler is None or isinstance(scheduler, bool):
+        scheduler = SchedulerConfiguration()
     if not plugins or not isinstance(scheduler, SchedulerConfiguration):
         return scheduler
     try:
@@ -378,7 +382,8 @@ class NodeSpec:
 class ClusterConfig:
     """The validated arguments of ``Cluster``, which documents each field.
 
-    ``quota_bytes`` counts keys and values, including history (0: no limit).
+    ``quota_bytes`` counts keys and values, including history (0: no limit). ``schedules`` is
+    false for ``scheduler=False``.
     """
 
     masters: int = attrs.field(default=3, validator=_is("1, 3 or 5", int))
@@ -424,6 +429,18 @@ class ClusterConfig:
     raft: RaftOptions | None = attrs.field(default=None, converter=_raft)
     event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=_ttl)
     check_references: bool = attrs.field(default=False, validator=_is("True or False", bool))
+    schedules: bool = True
+    allow_host_ports: tuple[int, ...] = attrs.field(
+        default=(),
+        converter=_tuple,
+        validator=_each(
+            "a list of ports from 1 to 65535", lambda n: type(n) is int and 0 < n < 65536
+        ),
+    )
+
+    def runs_controller(self, name: str) -> bool:
+        """Check whether ``controllers`` leaves the built-in controller with this name on."""
+        return not self.controllers or name in enabled_controllers(self.controllers)
 
     @property
     def quorum(self) -> QuorumSystem:

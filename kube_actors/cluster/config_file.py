@@ -21,6 +21,7 @@ from kube_actors.cluster.config import (
     master_count_error,
 )
 from kube_actors.cluster.simulated import default_runtime
+from kube_actors.controllers import enabled_controllers
 from kube_actors.node.images import parse_images
 from kube_actors.serialization import Malformed, StrictConverter, camel_case, read_document
 
@@ -108,6 +109,13 @@ class ClusterFile:
     check_references: bool | None = field(
         default=None, metadata=_about("Scripted pods wait for their ConfigMaps and Secrets.")
     )
+    controllers: tuple[str, ...] | None = field(
+        default=None, metadata=_about("The controllers to run: '*', '-*', NAME or -NAME.")
+    )
+    scheduler: bool | None = field(default=None, metadata=_about("Whether to run the scheduler."))
+    allow_host_ports: tuple[int, ...] | None = field(
+        default=None, metadata=_about("Ports that pods reach at host.kube-actors.internal.")
+    )
     images: Mapping[str, Any] | None = field(
         default=None, metadata=_about("An image catalogue: the programs that stand in for images.")
     )
@@ -148,6 +156,14 @@ def read_cluster_file(path: Path) -> dict[str, Any]:
                 expand_groups([group])
             except ValueError as error:
                 raise Malformed(where, str(error)) from None
+        if options.get("controllers") == ():
+            raise Malformed(
+                "controllers", "it is empty: write ['-*'] for none, or remove the field"
+            )
+        try:
+            enabled_controllers(options.get("controllers", ()))
+        except ValueError as error:
+            raise Malformed("controllers", str(error)) from None
         if "images" in options:
             try:
                 options["images"] = parse_images(data["images"], path.parent)

@@ -9,7 +9,16 @@ import anyio
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor import Actor, ActorSystem, Address, Child, Restart, Supervisor
+from kube_actors.actor import (
+    Actor,
+    ActorSystem,
+    Address,
+    Child,
+    Metrics,
+    Restart,
+    Supervisor,
+    serve_metrics,
+)
 from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_app, run_apiserver
 from kube_actors.apiserver.auth import KeyPair, Signer, load_key, sign_request, sign_secret_token
 from kube_actors.client import ElectionTimes
@@ -56,6 +65,7 @@ class MasterPlan:
         joined: Set once the group has other masters. The scheduler then uses leader election even
             if configured not to.
         raft: The store's Raft options; by default they follow from ``timings``.
+        schedules: If false, the scheduler's actor is idle.
     """
 
     number: int
@@ -74,6 +84,7 @@ class MasterPlan:
     joined: anyio.Event | None = None
     controllers: tuple[CustomController | str, ...] = ()
     raft: RaftOptions | None = None
+    schedules: bool = True
 
     @property
     def name(self) -> str:
@@ -222,7 +233,9 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
 async def _schedule(actor: Actor, plan: MasterPlan) -> None:
     """Run the scheduler. Without leader election, exit to be restarted when a master joins."""
     config = _scheduler_config(plan)
-    if config.election is not None or plan.joined is None:
+    if not plan.schedules:
+        await serve_metrics(actor, Metrics({}))
+    elif config.election is not None or plan.joined is None:
         await run_scheduler(actor, config)
     else:
         actor.spawn(run_scheduler, actor, config, name="alone")

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import anyio
+import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
@@ -38,7 +39,8 @@ _SHUTDOWN_S = 60.0
 class NodePlan:
     """The configuration of one node.
 
-    ``address`` and ``pod_cidr`` come from the address plan; ``dns`` lists its pods' nameservers.
+    ``address`` and ``pod_cidr`` come from the address plan; ``dns`` lists its pods' nameservers,
+    and ``hosts`` the addresses of further names in their /etc/hosts.
     """
 
     spec: NodeSpec
@@ -54,6 +56,7 @@ class NodePlan:
     lazy_leases: LazyLeases | None = None
     check_references: bool = False
     awaits_attachments: bool = True
+    hosts: Mapping[str, str] = attrs.field(factory=dict)
 
     @property
     def name(self) -> str:
@@ -85,6 +88,7 @@ def plan_node(
         dns=pods_dns(wiring.dns) if real else (),
         network=wiring.nodes.get(spec.name),
         dual_stack=wiring.dual_stack,
+        hosts=wiring.hosts,
     )
 
 
@@ -232,6 +236,7 @@ async def _run_kubelet(
         node_ip=plan.address,
         dual_stack=plan.dual_stack,
         cluster_dns=plan.dns,
+        hosts=plan.hosts,
         labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
         handlers=tuple(filter(runtime.handles, handlers)) if ours else (),
         capacity={

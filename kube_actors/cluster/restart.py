@@ -12,7 +12,7 @@ from kube_actors.actor import ActorError, log_event
 from kube_actors.api import Object, StatusError, container_statuses
 from kube_actors.client import Client
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.stale_status import RESOURCES, is_ready, key_of, overstated
+from kube_actors.cluster.stale_status import RESOURCES, WRITERS, is_ready, key_of, overstated
 from kube_actors.node import KUBELET_VERSION
 
 logger = logging.getLogger(__name__)
@@ -21,10 +21,16 @@ _POLL_S, _POLL_S_MAX = 0.02, 0.5
 
 
 async def wait_for_current_status(
-    client: Client, machines: Mapping[str, Machine], patience_s: float, *, owns_store: bool
+    client: Client,
+    machines: Mapping[str, Machine],
+    patience_s: float,
+    is_on: Callable[[str], bool],
+    *,
+    owns_store: bool,
 ) -> None:
     """Wait until kubelets, and then controllers, have replaced the previous run's statuses.
 
+    ``is_on`` tells by its name whether a controller runs; the others' statuses stay as they are.
     If the cluster ``owns_store``, nodes that it no longer has are marked as not ready, with their
     pods. After ``patience_s`` without progress this logs a warning and returns: a full store or a
     failing webhook may block the updates, and only a running cluster can be repaired.
@@ -33,7 +39,7 @@ async def wait_for_current_status(
         partial(_unregistered, client, machines),
         *([partial(_retire_absent_nodes, client, machines)] if owns_store else []),
         partial(_stale_pods, client, machines),
-        partial(_stale_summaries, client),
+        partial(_stale_summaries, client, is_on),
     ]
     for step in steps:
         if stale := await _wait_until_empty(step, patience_s):
@@ -111,5 +117,7 @@ async def _stale_pods(client: Client, machines: Mapping[str, Machine]) -> set[st
     return stale
 
 
-async def _stale_summaries(client: Client) -> set[str]:
-    return set(overstated({resource: await _list(client, resource) for resource in RESOURCES}))
+async def _stale_summaries(client: Client, is_on: Callable[[str], bool]) -> set[str]:
+    stale = overstated({resource: await _list(client, resource) for resource in RESOURCES})
+    kept = {resource for resource, names in WRITERS.items() if all(map(is_on, names))}
+    return {name for name in stale if name.partition("/")[0] in kept}

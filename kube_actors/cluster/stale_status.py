@@ -21,6 +21,18 @@ _COUNTS = {
 }
 RESOURCES = ("pods", "services", "endpoints", "endpointslices", *_COUNTS)
 """The resources that ``overstated`` reads."""
+WRITERS = {
+    "replicasets": ("replicaset",),
+    "replicationcontrollers": ("replication",),
+    "deployments": ("deployment", "replicaset"),
+    "statefulsets": ("statefulset",),
+    "daemonsets": ("daemonset",),
+    "jobs": ("job",),
+    "poddisruptionbudgets": ("disruption",),
+    "endpoints": ("endpoints",),
+    "endpointslices": ("endpointslice",),
+}
+"""The controllers that must run to correct each resource."""
 
 
 def is_ready(obj: Object) -> bool:

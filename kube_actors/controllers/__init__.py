@@ -24,7 +24,8 @@ from kube_actors.controllers.custom import (
     generation_changed,
 )
 from kube_actors.controllers.loop import Controller, Round, View, Watch
-from kube_actors.controllers.registry import controllers, select_controllers
+from kube_actors.controllers.registry import controllers, enabled_controllers, select_controllers
+from kube_actors.controllers.switches import LOAD_BALANCER
 
 __all__ = [
     "Context",
@@ -33,7 +34,9 @@ __all__ = [
     "Result",
     "crd_of",
     "custom_resource",
+    "enabled_controllers",
     "generation_changed",
+    "LOAD_BALANCER",
     "select_controllers",
     "ControllersConfig",
     "NODE_MONITOR_GRACE_S",

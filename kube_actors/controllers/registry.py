@@ -1,6 +1,7 @@
 """Registry of all built-in controllers, in start order."""
 
 from collections.abc import Sequence
+from functools import cache
 from typing import Any
 
 from kube_actors.controllers.access import (
@@ -51,6 +52,7 @@ from kube_actors.controllers.storage import (
     VAC_PROTECTION,
     VOLUME_BINDER,
 )
+from kube_actors.controllers.switches import LOAD_BALANCER, switched_on
 from kube_actors.controllers.workloads import (
     CRONJOB,
     DAEMONSET,
@@ -125,27 +127,39 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
     return tuple(known[name] for name in config.only)
 
 
+def enabled_controllers(changes: Sequence[CustomController | str]) -> frozenset[str]:
+    """Return the names of the built-in controllers that the strings in ``changes`` leave on.
+
+    Raises ValueError for an item that is neither a switch nor a ``CustomController``.
+    """
+    for change in changes:
+        if not isinstance(change, CustomController | str):
+            raise ValueError(f"{change!r} is neither a CustomController nor a controller's name")
+    return switched_on([each for each in changes if isinstance(each, str)], _names())
+
+
+@cache
+def _names() -> tuple[str, ...]:
+    built_in = controllers(ControllersConfig(1, ("apiserver/1",)))
+    return (*(each.name for each in built_in), LOAD_BALANCER)
+
+
 def select_controllers(
     config: ControllersConfig, changes: Sequence[CustomController | str]
 ) -> tuple[Controller[Any] | CustomController, ...]:
     """Return the controllers that a controller manager runs: the built-in ones, with changes.
 
-    A ``CustomController`` is added, and replaces a built-in controller of the same name. The string
-    "-NAME" switches a built-in controller off, as in kube-controller-manager's ``--controllers``.
-    Raises ValueError for any other string, and for two custom controllers with one name.
+    A ``CustomController`` is added, and replaces a built-in controller of the same name. Strings
+    switch built-in controllers on and off, as in kube-controller-manager's ``--controllers``.
+    Raises ValueError for a wrong switch, and for two custom controllers with one name.
     """
-    built_in = {each.name: each for each in controllers(config)}
-    chosen: dict[str, Controller[Any] | CustomController] = dict(built_in)
+    enabled = enabled_controllers(changes)
+    chosen: dict[str, Controller[Any] | CustomController] = {
+        each.name: each for each in controllers(config) if each.name in enabled
+    }
     for change in changes:
         if isinstance(change, CustomController):
             if isinstance(chosen.get(change.name), CustomController):
                 raise ValueError(f"two controllers are named {change.name!r}: rename one")
             chosen[change.name] = change
-        elif not (isinstance(change, str) and change[:1] == "-" and change[1:] in built_in):
-            raise ValueError(
-                f"{change!r} is neither a CustomController nor '-NAME' with one of the built-in "
-                f"controllers: {', '.join(sorted(built_in))}"
-            )
-        elif chosen.get(change[1:]) is built_in[change[1:]]:
-            del chosen[change[1:]]
     return tuple(chosen.values())

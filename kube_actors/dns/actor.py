@@ -1,6 +1,6 @@
 """The ``dns`` actor: watches Services and endpoints, and serves sockets and other actors."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from importlib import import_module
 
@@ -61,13 +61,14 @@ class DnsConfig:
     """The settings of the cluster's DNS server.
 
     ``upstreams`` lists the (address, port) of the name servers that get the queries for names
-    outside the cluster's domain.
+    outside the cluster's domain, apart from those that ``hosts`` maps to an address.
     """
 
     sockets: DnsSockets | None
     apiservers: tuple[Address, ...]
     domain: str = "cluster.local"
     upstreams: tuple[tuple[str, int], ...] = field(default=())
+    hosts: Mapping[str, str] = field(factory=dict)
 
 
 class InformerRecords:
@@ -117,7 +118,9 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
     metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     views = InformerRecords(client)
-    zone = Zone(config.domain, config.sockets.address if config.sockets else "0.0.0.0", views)
+    zone = Zone(
+        config.domain, config.sockets.address if config.sockets else "0.0.0.0", views, config.hosts
+    )
     answers = ResponseCache(actor.clock.monotonic)
     upstreams = Upstreams(config.upstreams, actor.random)
 

@@ -6,7 +6,7 @@ an existing namespace, and an existing name without the requested type is not NX
 """
 
 import ipaddress
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import evolve
 
@@ -45,9 +45,15 @@ class Answer:
 
 
 class Zone:
-    """The DNS zone for ``domain``, e.g. ``cluster.local``; ``address`` is the server's own."""
+    """The DNS zone for ``domain``, e.g. ``cluster.local``; ``address`` is the server's own.
 
-    def __init__(self, domain: str, address: str, records: Records) -> None:
+    ``hosts`` maps further names, outside the domain, to an address each.
+    """
+
+    def __init__(
+        self, domain: str, address: str, records: Records, hosts: Mapping[str, str] | None = None
+    ) -> None:
+        self._hosts = hosts or {}
         self.domain = domain
         self._labels = domain.split(".")
         self._address = address
@@ -77,6 +83,8 @@ class Zone:
         return evolve(found, records=tuple(records))
 
     def _one(self, name: str, kind: str) -> Answer | None:
+        if name in self._hosts:
+            return Answer(records=tuple(_addresses(name, kind, (self._hosts[name],))))
         labels = name.split(".")
         if labels[-2:] in (["in-addr", "arpa"], ["ip6", "arpa"]):
             return self._reverse(name, labels, kind)

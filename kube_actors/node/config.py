@@ -31,7 +31,8 @@ class KubeletConfig:
 
     ``proxy`` is the actor that assigns pod IPs; if it is None, the kubelet allocates them from
     ``pod_cidr`` itself. ``cluster_dns`` are the pods' name servers, on port 53. ``handlers`` are
-    the node's known RuntimeClass handlers.
+    the node's known RuntimeClass handlers. ``hosts`` maps names to addresses in every pod's
+    /etc/hosts.
 
     ``lease_*`` and ``status_report_s`` time the heartbeats. ``restart_*`` and ``image_*`` are the
     initial and maximum backoff for restarts and pulls. ``thresholds`` define disk and PID pressure
@@ -81,6 +82,7 @@ class KubeletConfig:
     check_references: bool = False
     awaits_attachments: bool = True
     follows_shutdown: bool = False
+    hosts: Mapping[str, str] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
         ip_network(self.pod_cidr)

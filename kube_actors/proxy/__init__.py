@@ -16,6 +16,7 @@ from kube_actors.proxy.load_balancer import (
 from kube_actors.proxy.nftables import Nftables, try_nftables
 from kube_actors.proxy.resolver import ServiceResolver, by_service, draw_lag_s
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
+from kube_actors.proxy.tcp import run_host_ports
 
 __all__ = [
     "AddressesExhausted",
@@ -33,6 +34,7 @@ __all__ = [
     "on_loopback",
     "project_service",
     "project_slice",
+    "run_host_ports",
     "run_load_balancer",
     "run_proxy",
     "run_simulated_load_balancer",

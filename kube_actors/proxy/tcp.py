@@ -9,11 +9,13 @@ so that no client mistakes a partial response for a complete one.
 import logging
 import socket
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import partial
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
+from kube_actors.actor import Actor
 from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 from kube_actors.network import connect_tcp
@@ -51,11 +53,34 @@ async def serve_tcp(
         bound(error)
         return
     bound(None)
+    async with listener:
+        raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
+        await _accept_all(raw, route, balancer, connections, limits, clock)
+
+
+async def run_host_ports(actor: Actor, listeners: Mapping[int, socket.socket]) -> None:
+    """Relay the connections of each listening socket to that port of 127.0.0.1; never returns."""
+    async with anyio.create_task_group() as tasks:
+        for port, listener in listeners.items():
+            route = partial(Route, "host", "", (("127.0.0.1", port),))
+            balancer, clock = Balancer(actor.random), actor.clock.monotonic
+            tasks.start_soon(_accept_all, listener, route, balancer, tasks, Limits(), clock)
+
+
+async def _accept_all(
+    listener: socket.socket,
+    route: Callable[[], Route | None],
+    balancer: Balancer,
+    connections: TaskGroup,
+    limits: Limits,
+    clock: Callable[[], float],
+) -> None:
+    address, port = listener.getsockname()[:2]
     room = anyio.Semaphore(limits.connections_max)
 
     @rate_limited
     def trouble(text: str) -> None:
-        logger.warning("accepting at %s:%d failed: %s", frontend.address, frontend.port, text)
+        logger.warning("accepting at %s:%d failed: %s", address, port, text)
 
     async def handle(client: ByteStream) -> None:
         try:
@@ -69,17 +94,15 @@ async def serve_tcp(
             room.release()
             await anyio.aclose_forcefully(client)
 
-    async with listener:
-        raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
-        while True:
-            # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
-            await room.acquire()
-            try:
-                client = await accept_stream(raw, trouble)
-            except BaseException:
-                room.release()
-                raise
-            connections.start_soon(handle, client)
+    while True:
+        # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
+        await room.acquire()
+        try:
+            client = await accept_stream(listener, trouble)
+        except BaseException:
+            room.release()
+            raise
+        connections.start_soon(handle, client)
 
 
 async def _carry(

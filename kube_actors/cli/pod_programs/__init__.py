@@ -9,6 +9,7 @@ unless the user pastes it.
 from kube_actors.cli.pod_programs.choice import choose_time, unsupported_program
 from kube_actors.cli.pod_programs.machine import THIS_MACHINE
 from kube_actors.cli.pod_programs.planning import apply_choice, explain_choice
+from kube_actors.cli.pod_programs.suggestions import suggest_entry
 from kube_actors.cli.pod_programs.usage import survey, unused_entries
 
 __all__ = [
@@ -16,6 +17,7 @@ __all__ = [
     "apply_choice",
     "choose_time",
     "explain_choice",
+    "suggest_entry",
     "survey",
     "unsupported_program",
     "unused_entries",

@@ -71,6 +71,13 @@ class Suggester:
         return max(inside, key=lambda up: sum(os.path.exists(up / s) for s, _ in stage.copies))
 
 
+def suggest_entry(image: str, container: str, origin: Path) -> str:
+    """Suggest an entry for one container's image, from the working directory's Dockerfiles."""
+    usage = Usage(image, "unknown", names=frozenset((container,)))
+    # Other images may follow, so a Dockerfile must show a sign of building this one.
+    return Suggester([Path()], origin, [usage, Usage("", "unknown")])(usage)
+
+
 def best_dockerfile(
     usage: Usage, usages: Sequence[Usage], stages: Mapping[Path, Stage], beside: Collection[Path]
 ) -> Path | None:

@@ -6,7 +6,7 @@ between would open a socket per query. The ``service-proxy-name`` label makes pr
 
 import logging
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 import anyio
@@ -75,14 +75,25 @@ def dns_endpoint(sockets: DnsSockets | None) -> str:
 
 
 async def run_cluster_dns(
-    root: Supervisor, client: Client, address: str, sockets: DnsSockets | None, name: str = "dns"
+    root: Supervisor,
+    client: Client,
+    address: str,
+    sockets: DnsSockets | None,
+    name: str = "dns",
+    hosts: Mapping[str, str] | None = None,
 ) -> None:
-    """Create the DNS Service and service account, then start the DNS actor."""
+    """Create the DNS Service and service account, then start the DNS actor.
+
+    It also resolves the names in ``hosts`` to their addresses.
+    """
     await announce_dns(client, address, sockets.port if sockets else PORT)
 
     async def dns(actor: Actor) -> None:
         servers = machine_servers(address) if sockets else ()
-        await run_dns(actor, DnsConfig(sockets, client.transport.apiservers, upstreams=servers))
+        await run_dns(
+            actor,
+            DnsConfig(sockets, client.transport.apiservers, upstreams=servers, hosts=hosts or {}),
+        )
 
     root.start(Child(name, dns))
 

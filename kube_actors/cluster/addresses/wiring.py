@@ -1,7 +1,7 @@
 """Pod network setup, on loopback addresses or in separate network namespaces."""
 
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from functools import partial
 from ipaddress import ip_address
@@ -16,13 +16,21 @@ from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan, forget_network, stored_network
 from kube_actors.cluster.addresses.dns import apply_with_retry, dns_sockets, run_cluster_dns
+from kube_actors.cluster.addresses.host_access import (
+    HOST_NAMES,
+    HOST_NUMBER,
+    check_host_access,
+    host_listeners,
+)
 from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
+from kube_actors.controllers import LOAD_BALANCER
 from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import ClusterNetwork, NodeNetwork
 from kube_actors.proxy import (
     on_loopback,
+    run_host_ports,
     run_load_balancer,
     run_simulated_load_balancer,
     try_nftables,
@@ -56,6 +64,8 @@ class PodNetwork:
     network namespaces; ``listener`` is then the API's socket inside that network. ``suffix`` is
     appended to the names of the DNS and load balancer actors, to keep them unique when each master
     process runs its own. ``fallback_reason`` says why the network "auto" is on loopback.
+    ``hosts`` maps the names under which pods reach the machine to their address. ``balances`` is
+    false if the controller for LoadBalancer Services is switched off.
     """
 
     plan: AddressPlan
@@ -67,6 +77,9 @@ class PodNetwork:
     nodes: dict[str, NodeNetwork] = Factory(dict)
     suffix: str = ""
     fallback_reason: str = ""
+    hosts: dict[str, str] = Factory(dict)
+    host_listeners: dict[int, socket.socket] = Factory(dict)
+    balances: bool = True
     _launch_dns: Callable[[], object] = lambda: None
     _enforcing: anyio.Event = Factory(anyio.Event)
     _asked: anyio.Event = Factory(anyio.Event)
@@ -93,6 +106,8 @@ class PodNetwork:
         """Start cluster DNS and the controller for LoadBalancer Services."""
         self._launch_dns = partial(tasks.start_soon, self._start_dns, root, client)
         self._launch_dns()
+        if not self.balances:
+            return
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
             balancer = partial(
@@ -109,6 +124,8 @@ class PodNetwork:
         the pods' traffic.
         """
         self.start_services(tasks, root, client)
+        if self.host_listeners:
+            root.start(Child("host-ports", partial(run_host_ports, listeners=self.host_listeners)))
         if self.fabric is not None:
             from kube_actors.cluster.faults import RealNetworkFaults
 
@@ -147,7 +164,9 @@ class PodNetwork:
         if self.dns is None:
             # No pod can query DNS, so start it only on the first ``resolve``.
             await self._asked.wait()
-        await run_cluster_dns(root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}")
+        await run_cluster_dns(
+            root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}", self.hosts
+        )
         self._answering.set()
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
@@ -167,11 +186,25 @@ async def open_pod_network(
     config: ClusterConfig, seed: int, api: tuple[str, int]
 ) -> AsyncIterator[PodNetwork]:
     """Set up the pod network for the cluster's lifetime. Raises InvalidConfig, NoFreeBlock."""
+    if config.allow_host_ports:
+        check_host_access(config)
     async with AsyncExitStack() as stack:
         wiring = await _choose_network(config, seed, api, stack)
+        wiring.balances = config.runs_controller(LOAD_BALANCER)
+        if config.allow_host_ports:
+            await _open_host_ports(wiring, config.allow_host_ports, stack)
         make = partial(wiring.fabric.socket, wiring.fabric.number) if wiring.fabric else None
         wiring.dns = stack.enter_context(dns_sockets(wiring.plan, make, wanted=config.dns))
         yield wiring
+
+
+async def _open_host_ports(wiring: PodNetwork, ports: Sequence[int], stack: AsyncExitStack) -> None:
+    address = "127.0.0.1"
+    if (fabric := wiring.fabric) is not None:
+        address = wiring.plan.node_address(HOST_NUMBER)
+        await fabric.run(fabric.number, f"ip address add {address} dev lo")
+        wiring.host_listeners = stack.enter_context(host_listeners(fabric, address, ports))
+    wiring.hosts = dict.fromkeys(HOST_NAMES, address)
 
 
 async def _choose_network(

@@ -6,6 +6,11 @@ from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, RuntimeName
 from kube_actors.host import runs_processes
 
+_DEFAULTS: Final = {
+    "serviceaccount": "serviceaccount/default",
+    "root-ca-certificate-publisher": "configmap/kube-root-ca.crt",
+}
+"""The object that each controller adds to every namespace."""
 _PLACEHOLDER: Final = """
 apiVersion: apps/v1
 kind: Deployment
@@ -41,10 +46,10 @@ def require_isolation(config: ClusterConfig, remedy: str) -> None:
 async def wait_for_defaults(cluster: Cluster) -> None:
     """Wait for the objects that controllers add to a new cluster, which a first pod needs."""
     await cluster.wiring.started()
-    accounts, certificates = "serviceaccount/default", "configmap/kube-root-ca.crt"
+    targets = [target for name, target in _DEFAULTS.items() if cluster.config.runs_controller(name)]
     for namespace in await cluster.client.items("namespaces"):
         if "deletionTimestamp" not in namespace["metadata"]:
-            for target in (accounts, certificates):
+            for target in targets:
                 await cluster.wait_for(target, "create", namespace=namespace["metadata"]["name"])
 
 
@@ -57,7 +62,8 @@ async def prepare_for_tests(cluster: Cluster) -> None:
     await wait_for_defaults(cluster)
     runtimes = {node.runtime for node in cluster.config.nodes}
     is_temporary = cluster.config.data_dir is None and cluster._engine is None
-    if is_temporary and runtimes and runtimes <= {"process", "simulated"}:
+    gets_pod = all(map(cluster.config.runs_controller, ("deployment", "replicaset")))
+    if is_temporary and gets_pod and runtimes and runtimes <= {"process", "simulated"}:
         await cluster.client.apply(_PLACEHOLDER)
         has_pod = "jsonpath={.status.replicas}=1"
         await cluster.wait_for("deployment/placeholder", has_pod, namespace="kube-system")
@@ -71,7 +77,16 @@ def describe_size(config: ClusterConfig) -> str:
 
 def describe_cluster(cluster: Cluster) -> str:
     """Return one line with a running cluster's size, address and pod network."""
-    return f"{describe_size(cluster.config)} at {cluster.url}; {describe_pods(cluster)}"
+    start = f"{describe_size(cluster.config)} at {cluster.url}"
+    pods = describe_pods(cluster) if cluster.config.nodes else ""
+    return "; ".join(filter(None, (start, pods, describe_switches(cluster.config))))
+
+
+def describe_switches(config: ClusterConfig) -> str:
+    """Say which parts of the control plane are switched off, or return ""."""
+    switches = ",".join(each for each in config.controllers if isinstance(each, str))
+    parts = (switches and f"controllers: {switches}", "" if config.schedules else "no scheduler")
+    return "; ".join(filter(None, parts))
 
 
 def describe_pods(cluster: Cluster) -> str:

@@ -22,8 +22,9 @@ def managed_mounts(
     """
     domain = config.cluster_domain
     own = {mount["mountPath"].rstrip("/") for mount in container.get("volumeMounts") or ()}
+    hosts = hosts_file(pod, ip, domain, _read("/etc/hosts"), config.dual_stack)
     texts = {
-        "hosts": hosts_file(pod, ip, domain, _read("/etc/hosts"), config.dual_stack),
+        "hosts": hosts + "".join(f"\n{at}\t{name}\n" for name, at in config.hosts.items()),
         "hostname": hostname_of(pod, domain, config.node_name) + "\n",
         "resolv.conf": resolver_of(pod, config).text(),
     }
