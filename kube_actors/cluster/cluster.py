@@ -193,8 +193,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network, self._clock, self._ready_timeout_s = network, clock, ready_timeout_s
-        in_memory = data_dir is None and disk is None and not engine
-        restored = _restore(snapshot, masters, self._seed, in_memory=in_memory)
+        restored = _restore(snapshot, masters, self._seed, others=(data_dir, disk, engine))
         self._keeps_store = engine is None and disk is None
         self._disks, self._engine = StoreDisks(self.config.data_dir, disk, restored), engine
         self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
@@ -440,12 +439,15 @@ class Cluster(Assembly, PodStreaming, Checks):
 
 
 def _restore(
-    snapshot: bytes | None, masters: int, seed: int, *, in_memory: bool
+    snapshot: bytes | None, masters: int, seed: int, *, others: Sequence[object]
 ) -> dict[int, Disk]:
-    """Return the store members' disks, restored from a snapshot if there is one."""
+    """Return the store members' disks, restored from a snapshot if there is one.
+
+    ``others`` are the arguments that would keep the store elsewhere than in memory.
+    """
     if snapshot is None:
         return {}
-    if not in_memory:
+    if any(each is not None for each in others):
         raise InvalidConfig("a snapshot is restored into memory: omit data_dir, disk, engine")
     # Two clusters from one snapshot are two groups; one seed makes the same twice.
     return {**disks_from_snapshot(snapshot, masters, token=str(seed))}
