@@ -69,11 +69,8 @@ ALLOWED = {
     },
     "kube_actors/operators/runners/program.py": {"random.random"},
     # The shim replaces them in the operator's process.
-    "kube_actors/machine/guest/shim/clocks.py": {
-        "random.Random.seed",
-        "random.seed",
-        "time.monotonic",
-    },
+    "kube_actors/machine/guest/shim/entropy.py": {"random.Random.seed", "random.seed"},
+    "kube_actors/machine/guest/shim/interception.py": {"time.monotonic"},
     "kube_actors/machine/guest/shim/sqlite.py": {"os.urandom", "time.sleep", "time.time"},
     "kube_actors/machine/guest/shim/kernel.py": {"time.sleep"},
     "kube_actors/machine/guest/shim/tls.py": {"os.urandom"},

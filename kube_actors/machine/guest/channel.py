@@ -63,7 +63,7 @@ class Channel:
         """Read the stacks that the watchdog or the filter of system calls has left, if any."""
         dumps = self._tail.decode(errors="replace").split(" (most recent call first):\n")[1:]
         stacks = [[(path, int(line)) for path, line in _FRAME.findall(dump)] for dump in dumps]
-        waiting = os.path.join("shim", "kernel.py")
+        waiting = os.path.join("shim", "kernel.py"), os.path.join("scheduling", "scheduler.py")
         running = [stack for stack in stacks if stack and not stack[0][0].endswith(waiting)]
         if code == 128 + signal.SIGSYS:
             return Unsupported(

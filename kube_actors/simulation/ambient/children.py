@@ -12,7 +12,7 @@ from typing import Final
 
 from kube_actors.host import real_monotonic
 from kube_actors.simulation.ambient.interception import outside
-from kube_actors.simulation.ambient.scheduler import Scheduler
+from kube_actors.simulation.ambient.loop_driver import LoopDriver
 
 PATIENCE_S = 30.0
 """The real time for which awaited children may stop the clock after one of them has started."""
@@ -27,7 +27,7 @@ class Children:
         awaited: Functions that say whether a task cannot go on without a child.
     """
 
-    def __init__(self, scheduler: Scheduler) -> None:
+    def __init__(self, scheduler: LoopDriver) -> None:
         self._scheduler = scheduler
         self._pipes: dict[tuple[int, int], Callable[[], object]] = {}
         self._exits: dict[Hashable, Callable[[], bool]] = {}

@@ -10,20 +10,21 @@ from typing import Any, Final, TypeVar, cast
 import anyio
 import trio
 
+from kube_actors.machine.guest.shim.scheduling import THREAD_FUNCTIONS
 from kube_actors.simulation import determinism
 from kube_actors.simulation.ambient import (
-    clocks,
+    clock_patches,
     entropy,
     isolation,
     loops,
     polling,
     sockets,
-    threads,
+    thread_pools,
 )
 from kube_actors.simulation.ambient.interception import RUNS, Function, Interceptions
 from kube_actors.simulation.ambient.state import Run
 from kube_actors.simulation.ambient.trace import Trace
-from kube_actors.simulation.determinism import Nondeterminism, ShuffledLoop
+from kube_actors.simulation.determinism import Livelock, Nondeterminism, ShuffledLoop
 
 T = TypeVar("T")
 
@@ -40,7 +41,7 @@ class _AsyncioClock:
         self._loop: Any = asyncio.get_running_loop()
 
     def now(self) -> float:
-        return float(self._loop.time())
+        return self._loop._virtual_s  # type: ignore[no-any-return]
 
     def skip_to(self, when_s: float) -> None:
         self._loop._virtual_s = when_s
@@ -81,6 +82,13 @@ class _TrioSteps(trio.abc.Instrument):
 
     def before_task_step(self, task: trio.lowlevel.Task) -> None:
         self._trace.step(task.coro)
+
+
+def _excepthook(run: Run, real: Function, failure: Any) -> None:
+    if isinstance(failure.exc_value, Nondeterminism | Livelock):
+        run.abort(failure.exc_value)
+    elif failure.exc_type is not SystemExit:
+        real(failure)
 
 
 class Ambient:
@@ -131,9 +139,12 @@ class Ambient:
         )
         self._scope = anyio.CancelScope()
         with Interceptions() as patches:
-            clocks.install(patches, search_heap=not self._hosting)
+            clock_patches.install(patches, search_heap=not self._hosting)
             entropy.install(patches, self._seed)
-            for module in (threads, isolation, sockets, polling, loops):
+            for owner, name, simulated in THREAD_FUNCTIONS:
+                patches.intercept(owner, name, simulated)
+            patches.intercept(threading, "excepthook", _excepthook, ())
+            for module in (thread_pools, isolation, sockets, polling, loops):
                 module.install(patches)
             self._observe_loop(patches, backend)
             RUNS[threading.get_ident()] = run
@@ -145,7 +156,7 @@ class Ambient:
         """Run the threads and timers that are due. It is called before each loop iteration."""
         run = self.state
         run.clock_reads = 0
-        if run.scheduler.workers or run.scheduler.timers:
+        if run.scheduler.threads or run.scheduler.timers:
             try:
                 has_run = run.scheduler.turn()
                 if run.children.awaited and not has_run:
@@ -192,4 +203,4 @@ class Ambient:
         self.state.has_ended = True
         for sock in [*self.state.sockets.values()]:
             sock.abandon()
-        threads.stop(self.state)
+        thread_pools.stop(self.state)

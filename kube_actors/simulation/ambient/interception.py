@@ -8,12 +8,13 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from functools import partial
+from functools import cache, partial
 from threading import get_ident
 from types import BuiltinFunctionType, FrameType
 from typing import Any, Final
 
-from kube_actors.simulation.ambient.redirection import Redirection, set_method
+from kube_actors.machine.guest.shim import replace_methods
+from kube_actors.simulation.ambient.redirection import Redirection
 from kube_actors.simulation.determinism import replaced
 
 Function = Callable[..., Any]
@@ -21,20 +22,38 @@ Function = Callable[..., Any]
 RUNS: Final[dict[int, Any]] = {}
 """The run of each thread that belongs to one."""
 
-TOOLS: Final = ("pytest_timeout", "coverage", "_pydev", "pydevd", "debugpy", "bdb", "tempfile")
-"""Callers that always get the real functions. Temporary names must differ between processes."""
+TOOLS: Final = (
+    "bdb",
+    "coverage",
+    "debugpy",
+    "pytest_timeout",
+    "tempfile",
+    # The debugger behind debugpy and PyCharm.
+    "_pydev_bundle",
+    "_pydev_imps",
+    "_pydevd_bundle",
+    "_pydevd_frame_eval",
+    "_pydevd_sys_monitoring",
+    "pydevd",
+    "pydevd_file_utils",
+    "pydevd_plugins",
+    "pydevd_tracing",
+)
+"""Modules and packages that get the real functions. Temporary names must differ between runs."""
 SIMULATOR: Final = (
     *TOOLS,
     "kube_actors.cluster.host_loop",
-    "kube_actors.host.",
-    "kube_actors.machine.",
-    "kube_actors.operators.",
+    "kube_actors.host",
+    "kube_actors.machine",
+    "kube_actors.operators",
     "kube_actors.simulation.runner.fork_server",
     "kube_actors.simulation.workers",
 )
 """Callers that drive other processes in lockstep, with real sockets, locks and timeouts."""
 
 _PACKAGE: Final = __name__.rpartition(".")[0]
+_SHIM: Final = "kube_actors.machine.guest.shim"
+"""It acts for the run's code, although it is in a package of ``SIMULATOR``."""
 _IMMUTABLE_TYPE: Final = 1 << 8
 _LIBRARIES: Final = sys.stdlib_module_names | {"anyio", "trio", "kube_actors"}
 _redirections: Final[dict[int, Redirection]] = {}
@@ -89,14 +108,31 @@ def outside() -> Iterator[None]:
         RUNS[get_ident()] = run
 
 
-def _is_called_by(frame: FrameType | None, callers: tuple[str, ...]) -> bool:
+class _Callers(dict[str, bool | None]):
+    """Whether a module is in one of some packages; None for the rest of the standard library."""
+
+    def __init__(self, packages: tuple[str, ...]) -> None:
+        self._prefixes = tuple(package + "." for package in packages)
+
+    def __missing__(self, module: str) -> bool | None:
+        if f"{module}.".startswith(self._prefixes):
+            self[module] = not module.startswith(_SHIM)
+        else:
+            self[module] = None if module.partition(".")[0] in sys.stdlib_module_names else False
+        return self[module]
+
+
+_callers: Final = cache(_Callers)
+
+
+def _is_called_by(frame: FrameType | None, callers: _Callers) -> bool:
     """Check whether one of ``callers`` made a call, directly or through the standard library."""
     while frame:
-        module = module_of(frame)
-        if module.startswith(callers):
+        module = frame.f_globals.get("__name__") or ""
+        if is_caller := callers[module]:
             return True
         is_dispatcher = frame.f_code.co_name == "dispatch" and module.startswith(_PACKAGE)
-        if not is_dispatcher and module.partition(".")[0] not in sys.stdlib_module_names:
+        if is_caller is not None and not is_dispatcher:
             return False
         frame = frame.f_back
     return False
@@ -104,10 +140,11 @@ def _is_called_by(frame: FrameType | None, callers: tuple[str, ...]) -> bool:
 
 def dispatcher(simulated: Function, exempt: tuple[str, ...], real: Function) -> Function:
     """Return a function that chooses between ``simulated`` and ``real`` at each call."""
+    callers = _callers(exempt)
 
     def dispatch(*args: Any, **kwargs: Any) -> Any:
         run = RUNS.get(get_ident())
-        if run is None or (exempt and _is_called_by(sys._getframe(1), exempt)):
+        if run is None or (exempt and _is_called_by(sys._getframe(1), callers)):
             return real(*args, **kwargs)
         return simulated(run, real, *args, **kwargs)
 
@@ -142,7 +179,7 @@ class Interceptions(ExitStack):
     def replace(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute for all threads."""
         if isinstance(owner, type) and owner.__flags__ & _IMMUTABLE_TYPE:
-            self.callback(set_method, owner, name, vars(owner)[name])
-            set_method(owner, name, value)
+            self.callback(replace_methods, owner, **{name: vars(owner)[name]})
+            replace_methods(owner, **{name: value})
         else:
             self.enter_context(replaced(owner, name, value))

@@ -1,7 +1,6 @@
 """asyncio for ordinary code: its documented types and order of callbacks, on simulated sockets."""
 
 import asyncio
-import inspect
 import itertools
 import socket
 import subprocess
@@ -12,6 +11,7 @@ from functools import partial
 from threading import get_ident
 from typing import Any
 
+from kube_actors.machine.guest.shim.scheduling import in_start_order
 from kube_actors.machine.network import READABLE, WRITABLE
 from kube_actors.simulation.ambient.interception import (
     RUNS,
@@ -266,15 +266,7 @@ async def _wait(_: Run, real: Function, *args: Any) -> tuple[set[Any], ...]:
 
 
 def _as_completed(_: Run, real: Function, awaitables: Any, **options: Any) -> Any:
-    """Start a set of coroutines, as kopf passes one, in the order of their names and arguments."""
-
-    def sort_key(awaitable: Any) -> tuple[str, str]:
-        arguments = inspect.getcoroutinelocals(awaitable).values()
-        plain_arguments = [value for value in arguments if isinstance(value, str | int)]
-        return getattr(awaitable, "__qualname__", ""), repr(plain_arguments)
-
-    ordered = sorted(awaitables, key=sort_key) if isinstance(awaitables, set) else awaitables
-    return real(ordered, **options)
+    return real(in_start_order(awaitables), **options)
 
 
 def install(patches: Interceptions) -> None:

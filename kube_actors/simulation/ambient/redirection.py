@@ -1,4 +1,4 @@
-"""Changes built-in functions and types in place, so that earlier references see the change.
+"""Changes built-in functions in place, so that earlier references see the change.
 
 ``from time import monotonic`` keeps the function object, so the object itself must change. CPython
 calls a built-in as ``definition.function(self, args, kwargs)``, which is also the signature of
@@ -6,7 +6,6 @@ calls a built-in as ``definition.function(self, args, kwargs)``, which is also t
 """
 
 import ctypes
-import gc
 from collections.abc import Callable
 from types import BuiltinFunctionType, ModuleType
 from typing import Any, Final
@@ -16,7 +15,6 @@ _new_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, *[ctypes.c_void_p] * 3)(
     ("PyCFunction_NewEx", ctypes.pythonapi)
 )
 _incref = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
-_type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 
 
 class _MethodDef(ctypes.Structure):
@@ -60,9 +58,3 @@ class Redirection:
     def _write(self, definition: int | None, target: int | None, vectorcall: int | None) -> None:
         # One assignment, so that no other thread sees half of it.
         self._fields[:] = [definition, target, *self._fields[2:4], vectorcall]
-
-
-def set_method(kind: type, name: str, method: object) -> None:
-    """Replace a method of a type that is written in C, which ``setattr`` rejects."""
-    gc.get_referents(vars(kind))[0][name] = method
-    _type_modified(kind)

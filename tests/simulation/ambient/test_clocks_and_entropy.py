@@ -21,7 +21,7 @@ import pytest
 import time_machine
 
 from kube_actors.cluster import EPOCH_S
-from kube_actors.simulation.ambient import clocks
+from kube_actors.simulation.ambient import state
 from kube_actors.simulation.determinism import Livelock, Nondeterminism
 
 DAY_S = 86_400
@@ -120,7 +120,7 @@ def test_redirected_functions_still_raise_and_pickle(run: Any) -> None:
 
 
 def test_a_busy_loop_on_the_clock_is_a_livelock(run: Any, monkeypatch) -> None:
-    monkeypatch.setattr(clocks, "READS_MAX", 100)
+    monkeypatch.setattr(state, "READS_MAX", 100)
 
     async def main() -> None:
         while time.monotonic() < 1:

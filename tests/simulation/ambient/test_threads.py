@@ -13,7 +13,7 @@ from anyio import from_thread
 from anyio.to_thread import run_sync
 
 import kube_actors
-from kube_actors.simulation.ambient import threads
+from kube_actors.machine.guest.shim.scheduling import threads
 from kube_actors.simulation.determinism import Nondeterminism
 
 

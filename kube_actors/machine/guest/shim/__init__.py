@@ -5,7 +5,8 @@ only the standard library and its own files, by relative imports. One thread run
 only while the host waits. The host starts ``__main__.py`` by its path.
 """
 
+from .builtin_types import replace_methods
 from .origins import IMPORT_VARIABLES, location
 from .states import CONNECTED, PLAINTEXT
 
-__all__ = ["CONNECTED", "IMPORT_VARIABLES", "location", "PLAINTEXT"]
+__all__ = ["CONNECTED", "IMPORT_VARIABLES", "location", "PLAINTEXT", "replace_methods"]

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 import sys
 import warnings
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec, module_from_spec
 from typing import Any
+
+from .scheduling import in_start_order
 
 
 def _numbered(base: Any) -> Any:
@@ -17,14 +18,7 @@ def _numbered(base: Any) -> Any:
 
 
 def _as_completed(awaitables: Any, **options: Any) -> Any:
-    """Start a set of coroutines, as kopf passes one, in the order of their names and arguments."""
-
-    def identity(each: Any) -> tuple[str, str]:
-        given = inspect.getcoroutinelocals(each).values()
-        plain = [value for value in given if isinstance(value, (str, int))]
-        return getattr(each, "__qualname__", ""), repr(plain)
-
-    ordered = sorted(awaitables, key=identity) if isinstance(awaitables, set) else awaitables
+    ordered = in_start_order(awaitables)
     return asyncio.tasks.as_completed(list(map(asyncio.ensure_future, ordered)), **options)
 
 

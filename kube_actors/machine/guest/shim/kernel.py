@@ -1,4 +1,4 @@
-"""The guest's scheduler: it runs one thread at a time, and asks the host when all are blocked.
+"""The guest's link to the simulation: it asks the host for time when all its threads are blocked.
 
 Each message is a length and a marshalled value. The guest sends ``(wake_s, events)``: the time of
 its next timer, and what it has done. When there is work again, the host replies with the changed
@@ -22,6 +22,8 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 from .origins import importing_library, location
+from .scheduling import ScheduledThread, Scheduler
+from .scheduling import never as never
 
 STEPS_MAX = 2000
 """Clock reads and waits at one instant, after which a thread is taken to be busy-waiting."""
@@ -31,39 +33,24 @@ COLLECT_TURNS = 256
 SUBPROCESS_POLLS = 5000
 HEAL_POLL_S = 0.5
 
-real_lock, real_sleep = _thread.allocate_lock, time.sleep
+real_sleep = time.sleep
 _raise_signal, _setitimer = signal.raise_signal, signal.setitimer
 _read, _write = os.read, os.write
 real_exit = os._exit
 
 
-def never() -> bool:
-    """Return False: the condition of a wait that only its timeout ends."""
-    return False
+class Kernel(Scheduler):
+    """Drives the scheduler of a guest with the time, signals and faults that the host sends."""
 
-
-class Task:
-    """A thread's state in the scheduler. The thread runs when ``gate`` is released."""
+    uptime_s = 4096.0
+    """Programs take a monotonic time of 0 to be long ago."""
 
     def __init__(self) -> None:
-        self.gate = real_lock()
-        self.gate.acquire()
-        self.ready: Callable[[], object] = never
-        self.deadline_s = -math.inf
-        self.done = False
-        self.owed: list[tuple[int, float]] = []
-        """The injected delays that it has yet to wait for, each with its fault's id."""
-
-
-class Kernel:
-    """The thread scheduler of a guest process, with its clock and its channel to the simulation."""
-
-    def __init__(self) -> None:
+        super().__init__(random.Random(0))
+        self.threads.append(self.main)
+        self.scheduler = self
         self.now_s = self._read_s = self.epoch_s = self.cpu_s = 0.0
         self.channel = -1
-        self.current = self._main = Task()
-        self.tasks = [self.current]
-        self.running = _thread.get_ident()
         self.events: list[tuple[Any, ...]] = []
         self.socket_states: dict[int, int] = {}
         self.hostname, self.ip, self.subject = "localhost", "127.0.0.1", "the program"
@@ -77,8 +64,8 @@ class Kernel:
         self.alarm_s, self.alarm_interval_s = math.inf, 0.0
         self.before_turn: list[Callable[[], None]] = []
         self.subprocesses: list[Any] = []
-        self.random = random.Random(0)
-        self._steps = self._turns = 0
+        self._owed: dict[int, list[tuple[int, float]]] = {}
+        self._steps = self._turns = self._subprocess_polls = 0
         self._pause_s = PAUSE_MIN_S
         self._notes: set[str] = set()
 
@@ -99,14 +86,21 @@ class Kernel:
         if self.file_faults != before:
             self.on_file_faults()
 
+    def owe(self, delays_s: list[tuple[int, float]]) -> None:
+        """Note injected delays, each with its fault's id, that the current thread must wait for."""
+        self._owed.setdefault(self.running, []).extend(delays_s)
+
     def pay_delays(self) -> None:
         """Wait for the delays that the current thread owes, or until their faults are healed."""
         if self.running == _thread.get_ident():
-            owed, self.current.owed = self.current.owed, []
-            for fault, delay_s in owed:
+            for fault, delay_s in self._owed.pop(self.running, ()):
                 end_s = max(self._read_s, self.now_s) + delay_s
                 while fault in self.file_faults and self.now_s < end_s:
-                    self._block(never, min(end_s, self.now_s + HEAL_POLL_S))
+                    self.block(never, min(end_s, self.now_s + HEAL_POLL_S))
+
+    def now(self) -> float:
+        """Return the time at which the host began this turn."""
+        return self.now_s
 
     def clock(self) -> float:
         """Return the virtual time. Repeated calls let it advance, so busy-waiting loops end."""
@@ -115,6 +109,14 @@ class Kernel:
             # Programs divide by the time that their code took, or use it as an identifier.
             self._read_s = max(self._read_s + TICK_S * (not self.is_operator), self.now_s)
         return max(self._read_s, self.now_s)
+
+    def wall_time(self) -> float:
+        """Return the Unix time."""
+        return self.epoch_s + self.clock()
+
+    def sleep(self, seconds: float) -> None:
+        """Run other threads for that long."""
+        self.wait(never, seconds and max(seconds, TICK_S))
 
     def wait(self, ready: Callable[[], object], timeout_s: float | None = None) -> bool:
         """Run other threads until ``ready()`` is true or the timeout passes; return ``ready()``."""
@@ -126,14 +128,12 @@ class Kernel:
         self._step()
         start_s = max(self._read_s, self.now_s) if timeout_s else self.now_s
         deadline_s = math.inf if timeout_s is None else start_s + timeout_s
-        while True:
-            self._block(ready, deadline_s)
-            if (is_ready := bool(ready())) or deadline_s <= self.now_s:
-                return is_ready
+        self.block(ready, deadline_s)
+        return self.wait_until(ready, deadline_s)
 
     def call(self, *event: Any) -> Any:
         """Ask the host for something that others can observe. Raises OSError."""
-        if self.current.owed:
+        if self._owed:
             self.pay_delays()
         return self.ask(*event)
 
@@ -150,7 +150,7 @@ class Kernel:
 
     def handle_signals(self) -> None:
         """Run the handlers of the pending signals, if this is the main thread."""
-        while self.signals and self.current is self._main:
+        while self.signals and self.active is self.main:
             number = self.signals.pop(0)
             if number in self.awaited_signals:
                 self.held_signals.add(number)
@@ -158,20 +158,26 @@ class Kernel:
                 self.signals_handled += 1
                 _raise_signal(number)
 
-    def leave(self) -> None:
-        """End the current thread and run the next."""
-        self.pay_delays()
-        self.current.done = True
-        self.tasks.remove(self.current)
-        self.running = 0
-        self.current = self._next()
-        self.current.gate.release()
+    def adopt(self, thread: Any, _: ScheduledThread) -> Callable[[], None]:
+        """Return the body of a new thread."""
+        bootstrap = thread._bootstrap
 
-    def enter(self, task: Task) -> None:
-        """Block the calling thread until it is the turn of ``task``."""
-        task.gate.acquire()
-        self.running = _thread.get_ident()
-        self._report_thread()
+        def body() -> None:
+            self._report_thread()
+            try:
+                bootstrap()
+            finally:
+                self.pay_delays()
+
+        return body
+
+    def unscheduled(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Call a function as it is: the guest has no threads from before the simulation."""
+        return function(*args)
+
+    def refuse_blocking(self) -> NoReturn:
+        """End the test because of a deadlock."""
+        self.reject("it waits for a thread that is not simulated,")
 
     def note(self, text: str) -> None:
         """Tell the user, once, how the guest's world differs from a real one."""
@@ -197,26 +203,18 @@ class Kernel:
             self.call("thread", self.running)
 
     def _step(self) -> None:
-        if self.current.owed:
+        if self._owed:
             self.pay_delays()
         self._steps += 1
         if self._steps > STEPS_MAX and self.channel >= 0 and self.running == _thread.get_ident():
             if self._pause_s >= PAUSE_MAX_S:
                 self.note(f"{self.subject} busy-waits{location()}")
             turn = self._turns
-            self._block(lambda: self._turns != turn, self.now_s + self._pause_s)
+            self.block(lambda: self._turns != turn, self.now_s + self._pause_s)
 
-    def _block(self, ready: Callable[[], object], deadline_s: float) -> None:
-        task = self.current
-        task.ready, task.deadline_s = ready, deadline_s
-        self.running = 0
-        try:
-            self.current = self._next()
-            if self.current is not task:
-                self.current.gate.release()
-                task.gate.acquire()
-        finally:
-            self.running = _thread.get_ident()
+    def block(self, condition: Callable[[], object], deadline_s: float) -> None:
+        """Wait for the thread's next turn, and then do the housekeeping that is due."""
+        super().block(condition, deadline_s)
         if self._turns % COLLECT_TURNS == COLLECT_TURNS - 1:
             # Finalizers run code, so garbage is collected at points that the seed decides.
             self._turns += 1
@@ -224,29 +222,29 @@ class Kernel:
         if self.signals:
             self.handle_signals()
 
-    def _next(self) -> Task:
-        polls = 0
-        while True:
-            if self.signals:
-                return self._main
-            # Polled first: a subprocess that ends later has yet to make its pipes readable.
-            working = [each for each in self.subprocesses if each.poll() is None]
-            ready = [each for each in self.tasks if each.deadline_s <= self.now_s or each.ready()]
-            if ready:
-                return self.random.choice(ready) if len(ready) > 1 else ready[0]
-            polls += 1
-            self.subprocesses = working if polls < SUBPROCESS_POLLS else []
-            if self.subprocesses:
-                real_sleep(0.002)
-            else:
-                self._turn()
+    def runnable(self) -> list[ScheduledThread]:
+        """Return the threads that can continue; a signal interrupts the main one."""
+        if self.signals:
+            return [self.main]
+        if not self.subprocesses:
+            return super().runnable()
+        # Polled first: a subprocess that ends later has yet to make its pipes readable.
+        self.subprocesses = [each for each in self.subprocesses if each.poll() is None]
+        runnable = super().runnable()
+        self._subprocess_polls = 0 if runnable else self._subprocess_polls + 1
+        return runnable
 
-    def _turn(self) -> None:
+    def idle(self, until_s: float) -> None:
+        """Wait a moment for subprocesses that are at work, or else for the host."""
+        if self.subprocesses and self._subprocess_polls < SUBPROCESS_POLLS:
+            real_sleep(0.002)
+            return
+        self.subprocesses, self._subprocess_polls = [], 0
         if self.channel < 0:
             raise RuntimeError("a preloaded module blocks while it is imported")
         spinning = self._steps > STEPS_MAX
         self._pause_s = min(self._pause_s * 2, PAUSE_MAX_S) if spinning else PAUSE_MIN_S
-        self._send(min(self.alarm_s, *(task.deadline_s for task in self.tasks)))
+        self._send(min(self.alarm_s, until_s))
         self._begin_turn(self._receive())
         _setitimer(signal.ITIMER_PROF, self.cpu_s)
         self._steps, self._turns = 0, self._turns + 1

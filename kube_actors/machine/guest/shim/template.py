@@ -18,7 +18,17 @@ import tempfile
 from contextlib import suppress
 from typing import Any
 
-from . import clocks, container, descriptors, hashes, polling, processes, signals, sockets, threads
+from . import (
+    container,
+    descriptors,
+    entropy,
+    hashes,
+    interception,
+    polling,
+    processes,
+    signals,
+    sockets,
+)
 from .isolation import leave_network
 from .kernel import kernel, receive
 from .libraries import adapt
@@ -35,7 +45,16 @@ def serve(descriptor: int, search_path: str) -> None:
     os.set_inheritable(descriptor, False)
     gc.disable()
     leave_network()
-    for module in (hashes, threads, clocks, descriptors, sockets, polling, processes, signals):
+    for module in (
+        hashes,
+        interception,
+        entropy,
+        descriptors,
+        sockets,
+        polling,
+        processes,
+        signals,
+    ):
         module.install()
     # These import ssl, asyncio and logging, which must find the replacements above.
     for name in ("names", "sqlite", "tls", "mounts", "event_loop"):
@@ -107,7 +126,7 @@ def _become_guest(channel: int) -> dict[str, Any]:
     faulthandler.register(signal.SIGPROF, 2, chain=True)
     os.environ.update(spec["env"])
     vars(platform)["_uname_cache"] = None
-    clocks.seed(spec["seed"])
+    entropy.seed(spec["seed"])
     kernel.start(channel, spec)
     return spec
 

@@ -25,7 +25,7 @@ def check(method: str, place: Place | None, size: int = 0) -> tuple[dict[str, in
         return {}, []
     path = place.mount.path + place.rest
     delays_s, errors, attributes, damage = kernel.ask("file-fault", method, path, size)
-    kernel.current.owed += delays_s
+    kernel.owe(delays_s)
     # Reads and writes run under the real lock of a buffered file or of SQLite, on which another
     # thread would block the whole process. Their delay passes before the thread is next observed.
     if method not in ("read", "write"):

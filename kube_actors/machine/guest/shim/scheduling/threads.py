@@ -1,0 +1,116 @@
+"""Threads and locks under the scheduler.
+
+The locks stay the real ones; only their waits are replaced. Conditions, events, semaphores, queues
+and futures are built on locks, and need no changes.
+"""
+
+from __future__ import annotations
+
+import _thread
+import queue
+import sys
+import threading
+from functools import partial
+from typing import Any
+
+from .process import Process
+from .scheduler import ScheduledThread
+
+FOREIGN_WAIT_S = 10.0
+"""The real time for which a lock is awaited when no scheduled thread can free it."""
+
+
+def _is_free(lock: Any) -> bool:
+    # An RLock has no ``locked`` before Python 3.14.
+    return not lock.locked() if hasattr(lock, "locked") else repr(lock).startswith("<unlocked")
+
+
+def _acquire(
+    process: Process, real: Any, lock: Any, blocking: bool = True, timeout: float = -1
+) -> bool:
+    if real(lock, False, -1 if blocking else timeout):
+        return True
+    timeout_s = 0 if not blocking else None if timeout < 0 else timeout
+    if process.wait(partial(_is_free, lock), timeout_s):
+        return bool(real(lock, blocking))
+    if timeout_s is not None:
+        return False
+    # An unscheduled thread may hold it for a moment, as it does the lock of a log handler.
+    if not real(lock, True, FOREIGN_WAIT_S):
+        process.refuse_blocking()
+    return True
+
+
+def _entering(acquire: Any) -> Any:
+    """Return ``__enter__``, whose real version takes no arguments in recent Pythons."""
+    return lambda process, _, lock: acquire(lock, False) or _acquire(process, acquire, lock)
+
+
+def _reacquire(process: Process, real: Any, lock: Any, state: Any) -> None:
+    if not _is_free(lock):
+        process.wait(partial(_is_free, lock), None)
+    real(lock, state)
+
+
+def _get(process: Process, real: Any, items: Any, block: bool = True, timeout: Any = None) -> Any:
+    if block and items.empty() and not process.wait(items.qsize, timeout) and timeout is None:
+        process.refuse_blocking()
+    return real(items, False)
+
+
+def _start(process: Process, real: Any, thread: Any) -> None:
+    """Start a real thread that runs only when the scheduler lets it."""
+    if thread.ident is not None or "_scheduled_thread" in vars(thread):
+        raise RuntimeError("threads can only be started once")
+    scheduler, scheduled = process.scheduler, ScheduledThread()
+    body = process.adopt(thread, scheduled)
+
+    def bootstrap() -> None:
+        del thread._bootstrap
+        body()
+
+    thread._scheduled_thread = scheduled
+    thread._bootstrap = partial(scheduler.run_thread, scheduled, bootstrap)
+    scheduler.threads.append(scheduled)
+    try:
+        real(thread)
+    except RuntimeError:
+        scheduler.threads.remove(scheduled)
+        del thread._bootstrap, thread._scheduled_thread
+        raise
+
+
+def _start_new_thread(_: Process, real: Any, function: Any, *arguments: Any) -> Any:
+    if sys._getframe(2).f_globals is vars(threading):
+        return real(function, *arguments)
+    thread = threading.Thread(None, function, None, *arguments, daemon=True)
+    thread.start()
+    return thread.ident
+
+
+def _is_alive(_: Process, real: Any, thread: Any) -> bool:
+    scheduled = vars(thread).get("_scheduled_thread")
+    return not scheduled.is_done if scheduled else bool(real(thread))
+
+
+def _join(process: Process, real: Any, thread: Any, timeout: float | None = None) -> None:
+    scheduled = vars(thread).get("_scheduled_thread")
+    if scheduled is None or thread is threading.current_thread():
+        process.unscheduled(real, thread, timeout)
+    elif not process.wait(lambda: scheduled.is_done, timeout) and timeout is None:
+        process.refuse_blocking()
+
+
+THREAD_FUNCTIONS: list[tuple[Any, str, Any]] = [
+    (_thread.LockType, "acquire", _acquire),
+    (_thread.LockType, "__enter__", _entering(_thread.LockType.acquire)),
+    (_thread.RLock, "acquire", _acquire),
+    (_thread.RLock, "__enter__", _entering(_thread.RLock.acquire)),
+    (_thread.RLock, "_acquire_restore", _reacquire),
+    (_thread, "start_new_thread", _start_new_thread),
+    (queue.SimpleQueue, "get", _get),
+    (threading.Thread, "start", _start),
+    (threading.Thread, "is_alive", _is_alive),
+    (threading.Thread, "join", _join),
+]
+"""The owner, name and replacement of each function that starts a thread or waits for one."""
