@@ -133,6 +133,7 @@ SLEEPING = {
     "tests/cluster/test_up.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
     "tests/machine/programs/member.py": {"time.sleep"},
+    "tests/machine/programs/threads_and_clocks.py": {"time.sleep"},
     "tests/machine/programs/visitor.py": {"time.sleep"},
     "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
     "tests/simulation/ambient/test_threads.py": {"time.sleep"},

@@ -54,7 +54,7 @@ def idle_shared_workers() -> int:
 @cache
 def _redirect_shared_pool() -> None:
     pool_class: Any = getattr(import_module(_BACKEND), "WorkerThreadPool", None)
-    if not hasattr(pool_class, "submit"):
+    if pool_class is None:  # Before anyio 4.17.
         return
     submit_to = pool_class.submit
 

@@ -22,6 +22,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import copy_context
 from functools import partial
+from threading import get_ident
 from typing import Any, Protocol, TypeVar
 
 import anyio
@@ -56,7 +57,12 @@ EXEMPT = {
 }
 """Packages that may read the machine's clock, because that does not affect the run."""
 
+OUTSIDE_RANDOM = random.Random()
+"""Holds the state that ``random`` had before a run, for the threads outside it."""
+
 _EPOCH_S = 1_767_225_600.0
+_FIRST_TASK = -(1 << 60)
+"""The trio tasks of a run are renumbered from here, below all others."""
 
 
 class Nondeterminism(RuntimeError):
@@ -153,6 +159,19 @@ class OrderedSet(dict[Any, None]):
     def copy(self) -> "OrderedSet":
         """Return another set of the same items in the same order."""
         return OrderedSet(self)
+
+
+def set_of_this_thread(of_items: Callable[[Any], Any], empty: Callable[[], Any]) -> type:
+    """Return a stand-in for ``set`` that calls these in the current thread, and in no other."""
+    thread_id = get_ident()
+
+    class Set(set[Any]):
+        def __new__(cls, *items: Any) -> Any:
+            if get_ident() != thread_id:
+                return set(*items)
+            return of_items(*items) if items else empty()
+
+    return Set
 
 
 class ShuffledLoop(VirtualTimeLoop):
@@ -311,8 +330,9 @@ def run(
         stack.enter_context(_seeded_random(seed))
         options: dict[str, Any]
         if backend == "trio":
-            stack.enter_context(_ordered_trio())
-            options = {"clock": trio_clock(seed), "instruments": [_TrioIterations(turns)]}
+            clock = trio_clock(seed)
+            stack.enter_context(_ordered_trio(clock))
+            options = {"clock": clock, "instruments": [_TrioIterations(turns)]}
         else:
             stack.enter_context(_ordered_asyncio())
             loop_class = environment.loop_class if environment else ShuffledLoop
@@ -362,30 +382,38 @@ def _manual_gc(tidy: bool) -> Iterator[None]:
 
 @contextmanager
 def _seeded_random(seed: int) -> Iterator[None]:
-    previous_state = random.getstate()
+    OUTSIDE_RANDOM.setstate(random.getstate())
     random.seed(f"{seed}/module")
     try:
         yield
     finally:
-        random.setstate(previous_state)
+        random.setstate(OUTSIDE_RANDOM.getstate())
 
 
 @contextmanager
-def _ordered_trio() -> Iterator[None]:
+def _ordered_trio(clock: trio.abc.Clock) -> Iterator[None]:
+    """Order the sets and ties of the trio loop that has this clock, and of no other."""
     from trio._core import _run
 
-    first_counter: list[int] = []
+    thread_id = get_ident()
+    task_numbers = itertools.count(_FIRST_TASK)
 
     def task_hash(task: trio.lowlevel.Task) -> int:
-        # The order of a set depends on the hashes, so each run counts from its first task.
-        if not first_counter:
-            first_counter.append(task._counter)
-        return task._counter - first_counter[0]
+        # The order of a set depends on the hashes, and trio counts the tasks of all loops together.
+        if task._counter >= 0:
+            if task._runner.clock is not clock:
+                return object.__hash__(task)
+            task._counter = next(task_numbers)
+        return task._counter - _FIRST_TASK
 
     def init_with_ordered_sets(status: Any) -> None:
-        status._tasks = OrderedSet(status._tasks)
-        status._children = OrderedSet(status._children)
+        if get_ident() == thread_id:
+            status._tasks = OrderedSet(status._tasks)
+            status._children = OrderedSet(status._children)
         original_init(status)
+
+    def tie_breaker(value: object) -> int:
+        return next(tie_breakers) if get_ident() == thread_id else id(value)
 
     original_init = _run.CancelStatus.__attrs_post_init__
     tie_breakers = itertools.count()
@@ -395,7 +423,7 @@ def _ordered_trio() -> Iterator[None]:
             replaced(_run.CancelStatus, "__attrs_post_init__", init_with_ordered_sets)
         )
         # Breaks the ties of the heap of deadlines: first come, first served.
-        stack.enter_context(replaced(_run, "id", lambda _: next(tie_breakers)))
+        stack.enter_context(replaced(_run, "id", tie_breaker))
         yield
 
 
@@ -403,9 +431,10 @@ def _ordered_trio() -> Iterator[None]:
 def _ordered_asyncio() -> Iterator[None]:
     from anyio._backends import _asyncio
 
+    ordered_set = set_of_this_thread(OrderedSet, partial(dict.__new__, OrderedSet))
     with ExitStack() as stack:
         for module in (_asyncio, asyncio.taskgroups, asyncio.tasks):
-            stack.enter_context(replaced(module, "set", OrderedSet))
+            stack.enter_context(replaced(module, "set", ordered_set))
         yield
 
 
@@ -423,18 +452,18 @@ def _guards() -> Iterator[None]:
         stack.enter_context(
             replaced(socket.socket, "__init__", _forbidden("socket", socket.socket.__init__))
         )
-        inline = partial(_run_inline, threading.get_ident(), anyio.to_thread.run_sync)
+        inline = partial(_run_inline, get_ident(), anyio.to_thread.run_sync)
         stack.enter_context(replaced(anyio.to_thread, "run_sync", inline))
         yield
 
 
 def _forbidden(owner: str, real: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap ``real`` so that it raises Nondeterminism when the simulated code calls it."""
-    thread_id = threading.get_ident()
+    thread_id = get_ident()
 
     def forbidden(*args: Any, **kwargs: Any) -> Any:
         caller = sys._getframe(1).f_globals.get("__name__", "?")
-        if caller.partition(".")[0] in EXEMPT or threading.get_ident() != thread_id:
+        if caller.partition(".")[0] in EXEMPT or get_ident() != thread_id:
             return real(*args, **kwargs)
         if (caller, real.__name__) == ("http.cookiejar", "time"):
             # httpx asks it for every response. Cookies expire on virtual time.
@@ -455,7 +484,7 @@ async def _run_inline(
     **options: Any,
 ) -> T:
     """Do a thread's work at once: no time passes, and the order is always the same."""
-    if threading.get_ident() != thread_id:
+    if get_ident() != thread_id:
         return await real(func, *args, **options)
     await anyio.lowlevel.checkpoint()
     return func(*args)

@@ -8,6 +8,8 @@ processes, so code that needs those must run on the machine's clock.
 import asyncio
 import selectors
 import time
+from random import Random
+from threading import Lock, get_ident
 from typing import Any
 
 import trio
@@ -48,6 +50,7 @@ class VirtualTimeLoop(OwnWorkersLoop):
     """An asyncio loop that never sleeps while only timers are pending."""
 
     _selector: Any
+    _scheduled: list[asyncio.TimerHandle]
 
     def __init__(self) -> None:
         self._virtual_s = 0.0
@@ -61,8 +64,7 @@ class VirtualTimeLoop(OwnWorkersLoop):
 
     def jump(self, seconds: float) -> None:
         """Advance the clock to the next timer, or by ``seconds`` if there is none."""
-        scheduled: list[asyncio.TimerHandle] = getattr(self, "_scheduled", [])
-        if scheduled:
+        if scheduled := self._scheduled:
             self._virtual_s = max(self._virtual_s, scheduled[0].when())
         else:
             self._virtual_s += seconds
@@ -84,17 +86,66 @@ class VirtualTimeLoop(OwnWorkersLoop):
         self._executor_jobs -= 1
 
 
+class _TrioOrder:
+    """Stands in for trio's generator, and for its flag of seeded scheduling, while loops need it.
+
+    trio has one of each for the process. Loops in other threads keep the original ones.
+    """
+
+    _NAMES = ("_r", "_ALLOW_DETERMINISTIC_SCHEDULING")
+
+    def __init__(self) -> None:
+        self._generators: dict[int, Random] = {}
+        self._originals: dict[str, Any] = {}
+        self._lock = Lock()
+
+    def __bool__(self) -> bool:
+        return get_ident() in self._generators or self._originals["_ALLOW_DETERMINISTIC_SCHEDULING"]
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._originals.get("_r"), name)
+
+    def shuffle(self, tasks: list[Any]) -> None:
+        if len(tasks) > 1:
+            (self._generators.get(get_ident()) or self._originals["_r"]).shuffle(tasks)
+
+    def seed_this_loop(self, seed: int) -> None:
+        namespace = vars(trio._core._run)
+        with self._lock:
+            if not self._generators:
+                self._originals = {name: namespace[name] for name in self._NAMES}
+                namespace.update(dict.fromkeys(self._NAMES, self))
+            self._generators[get_ident()] = Random(seed)
+        trio.lowlevel.add_instrument(_ForgetSeed())
+
+    def forget_this_loop(self) -> None:
+        with self._lock:
+            del self._generators[get_ident()]
+            if not self._generators:
+                vars(trio._core._run).update(self._originals)
+
+
+_TRIO_ORDER = _TrioOrder()
+
+
+class _ForgetSeed(trio.abc.Instrument):
+    def after_run(self) -> None:
+        _TRIO_ORDER.forget_this_loop()
+
+
 def trio_clock(seed: int = 0) -> "trio.testing.MockClock":
     """A trio clock that jumps when every task waits and no thread is at work.
 
-    It also seeds trio's scheduler, so the order of runnable tasks follows from ``seed``.
+    It also seeds the loop that uses it, so the order of its runnable tasks follows from ``seed``.
     """
     import trio.testing  # It imports pytest, if that is installed.
 
-    trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING = True  # type: ignore[misc]
-    trio._core._run._r.seed(seed)
     clock = trio.testing.MockClock(autojump_threshold=0)
-    jump = clock._autojump
+    start, jump = clock.start_clock, clock._autojump
+
+    def start_seeded() -> None:
+        start()
+        _TRIO_ORDER.seed_this_loop(seed)
 
     def jump_unless_threads() -> None:
         if trio.testing.active_thread_count():
@@ -103,6 +154,7 @@ def trio_clock(seed: int = 0) -> "trio.testing.MockClock":
             jump()
 
     clock._autojump = jump_unless_threads  # type: ignore[method-assign]
+    clock.start_clock = start_seeded  # type: ignore[method-assign]
     return clock
 
 
@@ -111,7 +163,7 @@ def backend_options(
 ) -> tuple[str, dict[str, Any]]:
     """Name a backend with its options for ``anyio.run`` and anyio's pytest plugin.
 
-    Raises DependencyError if the installed trio or anyio cannot run on virtual time.
+    Raises DependencyError if the installed asyncio, trio or anyio cannot run on virtual time.
     """
     if real_time:
         return backend, {}

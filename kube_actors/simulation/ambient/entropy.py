@@ -6,6 +6,7 @@ import random
 import ssl
 import sys
 import uuid
+from functools import partial
 from importlib import import_module
 from threading import get_ident
 from typing import Any, Final
@@ -18,7 +19,9 @@ from kube_actors.simulation.ambient.interception import (
     importing,
 )
 from kube_actors.simulation.ambient.state import Run
+from kube_actors.simulation.determinism import OUTSIDE_RANDOM
 
+_MODULE_GENERATOR: Final = vars(random)["_inst"]
 _UUID_NODE: Final = 0x020000000001
 # Python reseeds ``random`` after a fork, and the copy of a run must draw what the run would.
 _REAL_SEEDS: Final = (*TOOLS, "kube_actors.cluster.host_loop")
@@ -36,17 +39,16 @@ def _seed(run: Run, real: Function, generator: Any, value: Any = None) -> None:
     real(generator, int.from_bytes(_urandom(run, real, 32)) if value is None else value)
 
 
-def _isolated_method(name: str) -> Function:
-    """Return a method of the module's generator for which other threads have a separate state."""
-    method = getattr(_random.Random, name)
-    run_generator = vars(random)["_inst"]
-    outside_generator = random.Random()
+def _isolated(method: Function) -> Function:
+    """Wrap a method of generators, so that other threads have their own state of ``random``."""
 
-    def draw(*args: Any) -> Any:
-        is_outside_run = RUNS and get_ident() not in RUNS
-        return method(outside_generator if is_outside_run else run_generator, *args)
+    def dispatch(generator: Any, *args: Any) -> Any:
+        is_outside = generator is _MODULE_GENERATOR and get_ident() not in RUNS
+        if is_outside and "random" in vars(generator):  # A reference may outlive the run.
+            generator = OUTSIDE_RANDOM
+        return method(generator, *args)
 
-    return draw
+    return dispatch
 
 
 def install(patches: Interceptions, seed: int) -> None:
@@ -54,9 +56,11 @@ def install(patches: Interceptions, seed: int) -> None:
     for owner, name in ((os, "urandom"), (os, "getrandom"), (ssl, "RAND_bytes")):
         patches.intercept(owner, name, _urandom, TOOLS)
     patches.intercept(_random.Random, "seed", _seed, _REAL_SEEDS)
+    for name in ("seed", "getstate", "setstate"):
+        patches.replace(_random.Random, name, _isolated(getattr(_random.Random, name)))
     for name in ("random", "getrandbits"):
-        draw = _isolated_method(name)
-        patches.replace(vars(random)["_inst"], name, draw)
+        draw = partial(_isolated(getattr(_random.Random, name)), _MODULE_GENERATOR)
+        patches.replace(_MODULE_GENERATOR, name, draw)
         patches.rewrite(vars(random)[name], lambda _, draw=draw: draw)  # type: ignore[misc]
     # Otherwise uuid1 reads the clock in C, and counts on from its last result.
     timestamp_names = [name for name in vars(uuid) if name.startswith("_last_timestamp")]

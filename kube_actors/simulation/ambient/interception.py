@@ -16,6 +16,7 @@ from typing import Any, Final
 from kube_actors.machine.guest.shim import replace_methods
 from kube_actors.simulation.ambient.redirection import Redirection
 from kube_actors.simulation.determinism import replaced
+from kube_actors.simulation.private_hooks import unsupported_release
 
 Function = Callable[..., Any]
 
@@ -157,8 +158,17 @@ class Interceptions(ExitStack):
     def intercept(
         self, owner: Any, name: str, simulated: Function, exempt: tuple[str, ...] = SIMULATOR
     ) -> None:
-        """Intercept a function or method, if this platform has it, except for some callers."""
+        """Intercept a function or method, except for some callers.
+
+        A public one may be missing on this platform. A private one, or one of an event loop's
+        library, raises DependencyError then.
+        """
         real = getattr(owner, name, None)
+        if real is None:
+            path = owner.__module__ + "." if isinstance(owner, type) else ""
+            path += owner.__name__
+            if name.startswith("_") or path.partition(".")[0] in ("anyio", "asyncio", "trio"):
+                raise unsupported_release(path, f"which has no {path}.{name}")
         if isinstance(real, BuiltinFunctionType):
             self.redirect(real, simulated, exempt)
         elif real is not None:

@@ -23,7 +23,7 @@ from kube_actors.simulation.ambient.interception import (
 from kube_actors.simulation.ambient.polling import descriptor_of, socket_of
 from kube_actors.simulation.ambient.sockets import SimulatedSocket
 from kube_actors.simulation.ambient.state import Run, current_run
-from kube_actors.simulation.determinism import ShuffledLoop
+from kube_actors.simulation.determinism import ShuffledLoop, set_of_this_thread
 
 
 class Numbered:
@@ -87,9 +87,8 @@ class SocketLoop(BaseSelectorEventLoop):
     async def _sock_sendfile_native(self, *_: Any) -> None:
         raise asyncio.SendfileNotAvailableError("the socket is simulated")
 
-    def _watch(self, events: int, file: Any, callback: Any, args: Any) -> asyncio.Handle:
+    def _watch(self, events: int, file: Any, handle: asyncio.Handle) -> asyncio.Handle:
         sock = socket_of(current_run(), file)
-        handle = asyncio.Handle(callback, args, self)
         self._unwatch(events, file)
         self._watches[descriptor_of(file), events] = _Watch(sock, events, handle)
         return handle
@@ -99,13 +98,13 @@ class SocketLoop(BaseSelectorEventLoop):
             watch.cancel()
         return watch is not None
 
-    def _add_reader(self, file: Any, callback: Any, *args: Any) -> Any:
+    def _add_reader(self, file: Any, callback: Any, *args: Any, context: Any = None) -> Any:
         if get_ident() not in RUNS:  # The loop's own socket, for signals.
             return super()._add_reader(file, callback, *args)  # type: ignore[misc]
-        return self._watch(READABLE, file, callback, args)
+        return self._watch(READABLE, file, asyncio.Handle(callback, args, self, context))
 
-    def _add_writer(self, file: Any, callback: Any, *args: Any) -> Any:
-        return self._watch(WRITABLE, file, callback, args)
+    def _add_writer(self, file: Any, callback: Any, *args: Any, context: Any = None) -> Any:
+        return self._watch(WRITABLE, file, asyncio.Handle(callback, args, self, context))
 
     def _remove_reader(self, file: Any) -> bool:
         return self._unwatch(READABLE, file)
@@ -159,11 +158,10 @@ class OrderedLoop(SocketLoop, ShuffledLoop):
             raise
         return transport
 
-    def _watch(self, events: int, file: Any, callback: Any, args: Any) -> asyncio.Handle:
+    def _watch(self, events: int, file: Any, handle: asyncio.Handle) -> asyncio.Handle:
         children = current_run().children
         if not children.owns(descriptor_of(file)):
-            return super()._watch(events, file, callback, args)
-        handle = asyncio.Handle(callback, args, self)
+            return super()._watch(events, file, handle)
         children.watch(descriptor_of(file), events, handle._run)
         return handle
 
@@ -204,7 +202,7 @@ def _is_awaited(transport: Any, protocol: Any) -> bool:
     waiters = [
         *(waiter for event in events for waiter in event._waiters),
         *(transport._exit_waiters or ()),
-        *vars(protocol).get("_drain_waiters", ()),
+        *vars(protocol)["_drain_waiters"],
         *(reader._waiter for reader in readers if reader),
     ]
     return any(waiter and not waiter.done() for waiter in waiters)
@@ -271,6 +269,6 @@ def _as_completed(_: Run, real: Function, awaitables: Any, **options: Any) -> An
 
 def install(patches: Interceptions) -> None:
     """Make the sets that asyncio takes and returns independent of memory addresses."""
-    patches.replace(asyncio.tasks, "set", _FutureSet)
+    patches.replace(asyncio.tasks, "set", set_of_this_thread(_FutureSet, _FutureSet))
     patches.intercept(asyncio.tasks, "_wait", _wait, ())
     patches.intercept(asyncio, "as_completed", _as_completed, ())

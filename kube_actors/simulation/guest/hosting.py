@@ -1,12 +1,14 @@
 """The deterministic run in which guest programs live."""
 
 import ssl
+import sys
 import warnings
 from collections.abc import Awaitable, Callable
-from unittest import mock
+from contextlib import AbstractContextManager
+from threading import get_ident
 
 from kube_actors.simulation.ambient import Ambient
-from kube_actors.simulation.determinism import Nondeterminism
+from kube_actors.simulation.determinism import Nondeterminism, replaced
 
 
 def epoch_of(seed: int) -> float:
@@ -24,16 +26,21 @@ def host_guests(main: Callable[[], Awaitable[None]], seed: int) -> None:
     with (
         # A killed guest closes nothing, which causes ResourceWarnings when it is collected.
         warnings.catch_warnings(action="ignore"),
-        mock.patch("sys.unraisablehook", _no_op),
+        _skipped_in_this_thread(sys, "unraisablehook"),
         # Guests do not use TLS, and loading the CA certificates would take a sixth of a run.
-        mock.patch.multiple(
-            ssl.SSLContext, load_default_certs=_no_op, load_verify_locations=_no_op
-        ),
+        _skipped_in_this_thread(ssl.SSLContext, "load_default_certs"),
+        _skipped_in_this_thread(ssl.SSLContext, "load_verify_locations"),
     ):
         ambient.run(main, tidy=True)
     if ambient.state.refusal:
         raise Nondeterminism(ambient.state.refusal)
 
 
-def _no_op(*_: object, **__: object) -> None:
-    pass
+def _skipped_in_this_thread(owner: object, name: str) -> AbstractContextManager[None]:
+    real, thread_id = getattr(owner, name), get_ident()
+
+    def call(*args: object, **kwargs: object) -> None:
+        if get_ident() != thread_id:
+            real(*args, **kwargs)
+
+    return replaced(owner, name, call)

@@ -1,6 +1,8 @@
 """asyncio keeps its documented types and order of callbacks, as its own loop shows them."""
 
 import asyncio
+import socket
+from contextvars import Context, ContextVar
 from typing import Any
 
 import pytest
@@ -46,3 +48,27 @@ def test_the_seed_orders_tasks_that_wake_together() -> None:
         kube_actors.run(main, virtual_time=True, seed=seed) for seed in (1, 1, 2)
     )
     assert first == same_seed != other_seed
+
+
+def test_a_socket_callback_runs_in_the_context_that_python_3_15_passes() -> None:
+    variable = ContextVar("variable", default="other")
+    context = Context()
+    context.run(variable.set, "given")
+
+    async def main() -> list[str]:
+        loop: Any = asyncio.get_running_loop()
+        seen = []
+
+        def on_ready(remove: Any) -> None:
+            remove(sock)
+            seen.append(variable.get())
+
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            sock.bind(("127.0.0.1", 80))
+            sock.sendto(b"x", ("127.0.0.1", 80))
+            loop._add_reader(sock, on_ready, loop.remove_reader, context=context)
+            loop._add_writer(sock, on_ready, loop.remove_writer, context=context)
+            await asyncio.sleep(1)
+        return seen
+
+    assert kube_actors.run(main, virtual_time=True) == ["given", "given"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import sys
 import zlib
 from collections.abc import Callable
@@ -37,7 +38,7 @@ def adapt(seed: str) -> None:
     hooks: dict[str, Callable[[Any], None]] = {
         # These generators are seeded at import, which is the same for all pods and seeds.
         "numpy.random": lambda module: module.seed(zlib.crc32(seed.encode())),
-        "trio._core._run": lambda module: module._r.seed(seed + "/trio"),
+        "trio._core._run": lambda module: _seed_trio(module, seed),
         "gevent.hub": _reject_gevent,
         "zmq": _reject_zmq,
     }
@@ -45,6 +46,13 @@ def adapt(seed: str) -> None:
         if name in sys.modules:
             hook(sys.modules[name])
     sys.meta_path.insert(0, _AfterImport(hooks))
+
+
+def _seed_trio(module: Any, seed: str) -> None:
+    if isinstance(vars(module).get("_r"), random.Random):
+        module._r.seed(seed + "/trio")
+    else:
+        kernel.note("this trio has no trio._core._run._r, so the seed may not order its tasks")
 
 
 def _reject_gevent(module: Any) -> None:
