@@ -1,10 +1,12 @@
-"""A program that uses sockets in many ways, and prints what it observes as JSON.
+"""A program that uses sockets and file locks in many ways, and prints what it observes as JSON.
 
 Its arguments are the address to use, and a PEM file with a key and a certificate for localhost.
 """
 
 import asyncio
 import errno
+import fcntl
+import inspect
 import json
 import multiprocessing.connection
 import os
@@ -14,8 +16,11 @@ import ssl
 import struct
 import sys
 import tempfile
+import termios
 import threading
+import traceback
 
+ARGUMENTS = sys.argv[1:]
 BEHAVIOURS = {}
 
 
@@ -46,7 +51,7 @@ def events(sock):
 
 def bound(kind=socket.SOCK_STREAM):
     sock = socket.socket(type=kind)
-    sock.bind((sys.argv[1], 0))
+    sock.bind((ARGUMENTS[0], 0))
     return sock
 
 
@@ -224,15 +229,202 @@ def datagrams():
     yield client.send(b"x"), attempt(client.recv, 1)
 
 
+KEEPALIVE = socket.SOL_SOCKET, socket.SO_KEEPALIVE
+IDLE = socket.IPPROTO_TCP, getattr(socket, 'TCP_KEEPIDLE', None)
+V6ONLY = socket.IPPROTO_IPV6, socket.IPV6_V6ONLY
+
+
+def with_option(level, name, value=1, **kind):
+    sock = socket.socket(**kind)
+    sock.setsockopt(level, name, value)
+    return sock
+
+
 @behaviour
-def unix_sockets():
-    with tempfile.TemporaryDirectory(dir="/tmp") as directory:
-        listener, client = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
-        listener.bind(path := directory + "/s")
+def option_values():
+    sock = with_option(*KEEPALIVE, 5)
+    yield sock.getsockopt(*KEEPALIVE), sock.getsockopt(*IDLE), sock.getsockopt(*IDLE, 4)
+    yield attempt(sock.setsockopt, *IDLE, 0), attempt(sock.setsockopt, *V6ONLY, 1)
+    yield attempt(sock.setsockopt, socket.SOL_SOCKET, socket.SO_RCVTIMEO, 1)
+    for name in socket.SO_TYPE, socket.SO_DOMAIN, socket.SO_PROTOCOL, socket.SO_ACCEPTCONN:
+        yield sock.getsockopt(socket.SOL_SOCKET, name)
+    yield [attempt(other.setsockopt, *IDLE, 1) for other in (unix(), bound(socket.SOCK_DGRAM))]
+
+
+@behaviour
+def inherited_options():
+    listener = bound()
+    listener.setsockopt(*IDLE, 7)
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    listener.listen()
+    client, server = socket.create_connection(listener.getsockname()), listener.accept()[0]
+    yield server.getsockopt(*IDLE), server.close(), attempt(client.recv, 1)
+
+
+@behaviour
+def kernel_timeouts():
+    listener = bound()
+    listener.listen(0)
+    (client, server), late, (near, _far) = pair(), socket.socket(), socket.socketpair()
+    for sock in listener, client, late, near:
+        for name in socket.SO_RCVTIMEO, socket.SO_SNDTIMEO:
+            sock.setsockopt(socket.SOL_SOCKET, name, struct.pack("ll", 0, 20_000))
+    yield attempt(client.recv, 1), attempt(os.read, client.fileno(), 1), attempt(listener.accept)
+    server.send(b"ab")
+    wait_for(client, select.POLLIN)
+    yield client.recv(9, socket.MSG_WAITALL), attempt(near.recv, 1)
+    yield client.send(bytes(1 << 26)) < 1 << 26, attempt(client.sendall, bytes(1 << 26))
+    with socket.create_connection(listener.getsockname()):
+        wait_for(listener, select.POLLIN)
+        yield attempt(late.connect, listener.getsockname())
+
+
+@behaviour
+def ipv6_only():
+    for is_on in 0, 1:
+        with bound() as free:
+            port = free.getsockname()[1]
+        listener = with_option(*V6ONLY, is_on, family=socket.AF_INET6)
+        listener.bind(("::", port))
         listener.listen()
-        client.connect(path)
-        client.send(b"x")
-        yield listener.accept()[0].recv(1), listener.getsockname() == path, os.path.exists(path)
+        yield socket.socket().connect_ex(("127.0.0.1", port)) or listener.accept()[1][0]
+        yield socket.socket(socket.AF_INET6).connect_ex(("::1", port)), listener.accept()[1][0]
+        yield attempt(socket.socket().bind, ("", port)), attempt(listener.setsockopt, *V6ONLY, 0)
+        client = with_option(*V6ONLY, is_on, family=socket.AF_INET6)
+        yield attempt(client.connect, ("::ffff:127.0.0.1", port))
+
+
+@behaviour
+def shared_ports():
+    for name in socket.SO_REUSEADDR, socket.SO_REUSEPORT:
+        first, second = (with_option(socket.SOL_SOCKET, name) for _ in "12")
+        first.bind((ARGUMENTS[0], 0))
+        address = first.getsockname()
+        yield attempt(second.bind, address), attempt(socket.socket().bind, address)
+        yield first.listen(), attempt(second.listen)
+    clients = [socket.create_connection(address) for _ in range(40)]
+    yield events(first), events(second), len(clients)
+
+
+@behaviour
+def descriptor_functions():
+    client, server = pair()
+    yield os.writev(client.fileno(), [b"ab", b"cd"]), client.shutdown(socket.SHUT_WR)
+    wait_for(server, select.POLLRDHUP)
+    yield fcntl.ioctl(server, termios.FIONREAD, bytes(4))
+    yield os.readv(server.fileno(), parts := [bytearray(1), bytearray(9)]), parts
+    fcntl.fcntl(client, fcntl.F_SETFL, os.O_NONBLOCK)
+    yield os.get_blocking(client.fileno()), attempt(client.recv, 1)
+    with select.epoll() as epoll:
+        epoll.register(server, select.EPOLLIN)
+        yield epoll.poll() == [(server.fileno(), select.EPOLLIN)]
+    os.close(descriptor := client.detach())
+    yield attempt(select.select, [descriptor], [], [], 0)
+
+
+@behaviour
+def sendfile():
+    client, server = pair()
+    with tempfile.TemporaryFile(buffering=0) as file:
+        file.write(b"abcdef" + bytes(1 << 20))
+        file.seek(1)
+        for offset in 3, None:
+            yield os.sendfile(client.fileno(), file.fileno(), offset, 2), server.recv(9), file.tell()
+        received = in_thread(server.makefile("rb").read)
+        yield client.sendfile(file, 6), client.close(), len(received())
+
+
+@behaviour
+async def asyncio_sendfile():
+    loop = asyncio.get_running_loop()
+    client, server = await loop.run_in_executor(None, pair)
+    for sock in client, server:
+        sock.setblocking(False)
+    with tempfile.TemporaryFile(buffering=0) as file:
+        file.write(b"abc")
+        await loop.sock_sendfile(client, file, 1, fallback=False)
+    return await loop.sock_recv(server, 9)
+
+
+@behaviour
+def lookups():
+    yield sorted(socket.getaddrinfo(None, 80, flags=socket.AI_PASSIVE))
+    yield socket.getaddrinfo("localhost", "80", socket.AF_INET, socket.SOCK_DGRAM)[0]
+    yield attempt(socket.socket(socket.AF_INET6).bind, ("127.0.0.1", 0))
+
+
+@behaviour
+def datagram_details():
+    sock = bound(socket.SOCK_DGRAM)
+    sock.sendto(b"long", sock.getsockname())
+    yield sock.recvmsg(2)[:3]
+    reader = in_thread(sock.recvfrom, 1)
+    yield attempt(sock.shutdown, socket.SHUT_RDWR), reader()
+
+
+def unix(kind=socket.SOCK_STREAM, name=None):
+    sock = socket.socket(socket.AF_UNIX, kind)
+    if name is not None:
+        sock.bind(name)
+    return sock
+
+
+@behaviour
+def unix_socket_files():
+    with tempfile.TemporaryDirectory(dir="/tmp") as top:
+        path, client = top + "/s", unix()
+        yield attempt(client.connect, path), attempt(client.connect, top)
+        yield attempt(client.bind, top + "/no/s"), attempt(client.bind, path * 20)
+        listener = unix(name=path)
+        yield attempt(client.connect, path), attempt(unix(socket.SOCK_DGRAM).connect, path)
+        listener.listen()
+        os.rename(path, moved := top + "/moved")
+        os.symlink(moved, top + "/link")
+        yield attempt(client.connect, path), client.connect(top + "/link"), listener.accept()[1]
+        yield client.getpeername() == listener.getsockname() == path, client.getsockname()
+        listener.close()
+        yield attempt(unix().connect, moved), attempt(unix().bind, moved)
+        os.unlink(moved)
+        yield unix().bind(moved)
+
+
+@behaviour
+def unix_connections():
+    for kind in socket.SOCK_STREAM, socket.SOCK_SEQPACKET:
+        listener, client, late = unix(kind, ""), unix(kind), unix(kind)
+        listener.listen(0)
+        name = listener.getsockname()
+        yield attempt(client.recv, 1), attempt(client.send, b"x"), attempt(late.bind, name)
+        for sock in client, late:
+            sock.setblocking(False)
+            yield attempt(sock.connect, name)
+        late.setblocking(True)
+        connected, server = in_thread(late.connect, name), listener.accept()[0]
+        yield server.send(b"ab"), server.send(b"cd"), client.recv(3), client.recv(3), connected()
+        yield client.send(b"unread"), server.close(), events(client)
+        yield attempt(client.recv, 1), client.recv(1), attempt(client.send, b"x")
+        yield listener.close(), attempt(late.recv, 1), attempt(unix(kind).connect, name)
+
+
+@behaviour
+def unix_datagrams():
+    server, client = unix(socket.SOCK_DGRAM, ""), unix(socket.SOCK_DGRAM)
+    yield client.sendto(b"one", name := server.getsockname()), server.recvfrom(2)
+    client.connect(name)
+    client.setblocking(False)
+    yield [attempt(client.send, bytes(1 << 16)) for _ in range(99)][-1], server.close()
+    yield [attempt(client.send, b"x") for _ in "12"], attempt(client.sendto, b"x", name)
+
+
+@behaviour
+def blocking_file_locks():
+    record = struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0)
+    set_and_wait = 38  # F_OFD_SETLKW
+    for lock, *how in (fcntl.flock, fcntl.LOCK_EX), (fcntl.fcntl, set_and_wait, record):
+        with tempfile.NamedTemporaryFile() as first, open(first.name, "w") as second:
+            lock(first, *how)
+            threading.Timer(0.01, os.dup2, [second.fileno(), first.fileno()]).start()
+            yield lock(second, *how)
 
 
 @behaviour
@@ -251,15 +443,19 @@ def multiprocessing_between_threads():
     queue.put("item")
     event.set()
     yield [result() for result in results]
-    with multiprocessing.connection.Listener((sys.argv[1], 0)) as listener:
+
+
+@behaviour
+def multiprocessing_connection():
+    with multiprocessing.connection.Listener((ARGUMENTS[0], 0)) as listener:
         multiprocessing.connection.Client(listener.address).send("object")
         yield listener.accept().recv()
 
 
 def contexts():
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    server.load_cert_chain(sys.argv[2])
-    return ssl.create_default_context(cafile=sys.argv[2]), server
+    server.load_cert_chain(ARGUMENTS[1])
+    return ssl.create_default_context(cafile=ARGUMENTS[1]), server
 
 
 def handshake(client_context, server_context, name="localhost"):
@@ -301,25 +497,30 @@ def tls_rejections():
 
 
 @behaviour
-def asyncio_with_tls():
+async def asyncio_with_tls():
     async def shout(reader, writer):
         writer.write((await reader.readexactly(1 << 20)).upper())
         await writer.drain()
         writer.close()
 
-    async def main():
-        trust, identity = contexts()
-        server = await asyncio.start_server(shout, sys.argv[1], 0, ssl=identity)
-        address = server.sockets[0].getsockname()
-        reader, writer = await asyncio.open_connection(
-            *address, ssl=trust, server_hostname="localhost"
-        )
-        writer.write(b"x" * (1 << 20))
-        return (await reader.read()).count(b"X")
+    trust, identity = contexts()
+    server = await asyncio.start_server(shout, ARGUMENTS[0], 0, ssl=identity)
+    address = server.sockets[0].getsockname()
+    reader, writer = await asyncio.open_connection(*address, ssl=trust, server_hostname="localhost")
+    writer.write(b"x" * (1 << 20))
+    count = (await reader.read()).count(b"X")
+    writer.close()
+    server.close()
+    return count
 
-    yield asyncio.run(main())
+
+def observe(name, run=asyncio.run):
+    try:
+        result = BEHAVIOURS[name]()
+        return repr(run(result) if inspect.iscoroutine(result) else list(result))
+    except Exception:
+        return traceback.format_exc()
 
 
 if __name__ == "__main__":
-    observed = {name: repr(list(run())) for name, run in BEHAVIOURS.items()}
-    sys.stdout.write(json.dumps(observed))
+    sys.stdout.write(json.dumps({name: observe(name) for name in BEHAVIOURS}))

@@ -75,6 +75,12 @@ class ClusterFabric(Fabric):
         self._random.shuffle(addresses)
         return addresses
 
+    def share_kernel(self, one: Host, other: Host) -> bool:
+        """Check whether two hosts are on one node."""
+        assert isinstance(one, ClusterHost)
+        assert isinstance(other, ClusterHost)
+        return one.node is other.node
+
     def delay_s(self, source: Host, target: Host) -> float | None:
         """Return the seconds that one packet takes, or None if it is lost."""
         assert isinstance(source, ClusterHost)

@@ -7,6 +7,7 @@ randomness and sockets come from the simulation, so one seed gives one run.
 from kube_actors.machine.guest.channel import Unsupported
 from kube_actors.machine.guest.launcher import Invocation, find_interpreter, parse_invocation
 from kube_actors.machine.guest.process import Exit, GuestFiles, GuestProcess, Hooks
+from kube_actors.machine.guest.socket_table import call_socket, open_socket, socket_state
 
 __all__ = [
     "Exit",
@@ -17,4 +18,7 @@ __all__ = [
     "parse_invocation",
     "find_interpreter",
     "Unsupported",
+    "call_socket",
+    "open_socket",
+    "socket_state",
 ]

@@ -78,9 +78,16 @@ class Channel:
             return None
         return Unsupported(what + location((running or stacks)[-1], or_library=True))
 
-    def close(self) -> None:
-        """Kill the guest and its subprocesses."""
-        self._signal(signal.SIGKILL)
+    def close(self, *, wait: bool = False) -> None:
+        """Kill the guest and its subprocesses; with ``wait``, its file locks are free after it."""
+        with ExitStack() as stack:
+            pids = [str(self._group)] if wait else []
+            while pids:
+                with suppress(AttributeError, OSError):  # Not Linux, or it has ended.
+                    pid = pids.pop()
+                    stack.callback(_await_exit, os.pidfd_open(int(pid)))
+                    pids += _first_child(pid)
+            self._signal(signal.SIGKILL)
         self._group = 0
         self._socket.close()
         self._output.close()
@@ -115,6 +122,13 @@ class Channel:
         if self._group:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._group, number)
+
+
+def _await_exit(pidfd: int) -> None:
+    poll = select.poll()
+    poll.register(pidfd, select.POLLIN)
+    poll.poll(BLOCKED_S * 1000)
+    os.close(pidfd)
 
 
 def _cpu_ticks(pid: int) -> int | None:

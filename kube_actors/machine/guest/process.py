@@ -15,6 +15,7 @@ from attrs import frozen
 from kube_actors.machine.files import FileSystem
 from kube_actors.machine.guest.channel import Channel, Unsupported
 from kube_actors.machine.guest.launcher import Invocation
+from kube_actors.machine.guest.lock_waiters import LockWaiters
 from kube_actors.machine.guest.output import AddressFilter
 from kube_actors.machine.guest.socket_table import SocketTable
 from kube_actors.machine.network import (
@@ -101,6 +102,8 @@ class GuestProcess:
             "cpu_s": CPU_S,
         }
         self._sockets = SocketTable(host, self._wake, hooks.refused)
+        self._locks = LockWaiters(host.network, self._schedule_turn)
+        self._deadline_s = math.inf
         self._addresses = AddressFilter()
         self._channel: Channel | None = None
         self._ending: Exit | Unsupported | None = None
@@ -199,6 +202,10 @@ class GuestProcess:
         return self._channel
 
     def _wake(self) -> None:
+        self._locks.has_run = True
+        self._schedule_turn()
+
+    def _schedule_turn(self) -> None:
         self._wake_at(min(self._due_s, self._host.timers.now()))
 
     def _wake_at(self, when_s: float) -> None:
@@ -232,6 +239,9 @@ class GuestProcess:
             outcomes = [self._serve(event) for event in events]
             if wake_s is not None:
                 self._wake_at(min(wake_s, self._due_s))
+                self._locks.has_run |= self._deadline_s <= self._now_s
+                self._deadline_s = wake_s
+                self._locks.wake_others()
                 return
             message = (self._sockets.take_changes(), outcomes[-1])
 
@@ -279,6 +289,8 @@ class GuestProcess:
                 self._addresses.add_thread(identifier)
             case ("client-certificate",):
                 self.has_client_certificate = True
+            case "lock-waiters", count:
+                self._locks.add(count)
             case "note", text:
                 self._hooks.note(text)
             case "line", number if self._hooks.line:
@@ -296,7 +308,8 @@ class GuestProcess:
         if self._ending is None:
             self._ending, channel, self._channel = ending, self._channel, None
             if channel:
-                channel.close()
+                channel.close(wait=self._locks.uses_locks)
+            self._locks.close()
             self._wake_at(math.inf)
             self._sockets.close()
             self._ended.set()

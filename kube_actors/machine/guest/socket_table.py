@@ -1,12 +1,51 @@
 """A guest's sockets, which live on its simulated host: the calls on them, and their readiness."""
 
 import errno
+import socket
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from kube_actors.machine.guest.shim import CONNECTED, PLAINTEXT
-from kube_actors.machine.network import DatagramSocket, Host, StreamSocket
+from kube_actors.machine.guest.shim.net import CONNECTED, PEER_SHUT, PLAINTEXT
+from kube_actors.machine.network import Host, Socket, StreamSocket, UnixSocket
+
+
+def open_socket(host: Host, is_unix: bool, kind: int) -> Socket:
+    """Create a socket of a type such as ``SOCK_STREAM``."""
+    if is_unix:
+        return UnixSocket(host, kind)
+    return host.stream() if kind == socket.SOCK_STREAM else host.datagram()
+
+
+def call_socket(sock: Any, name: str, *arguments: Any) -> Any:
+    """Serve a call of the shim's sockets. Raises OSError."""
+    if name == "options":
+        return _set_options(sock, **arguments[0])
+    if not hasattr(sock, name):
+        raise OSError(errno.EOPNOTSUPP, "Operation not supported")
+    try:
+        result = getattr(sock, name)(*arguments)
+    except BlockingIOError:
+        if name == "recvfrom" and sock.has_input_ended:
+            return b"", None
+        raise
+    if name == "take_error":
+        return (result.errno or errno.ECONNREFUSED) if result else 0
+    if name == "connect":
+        return sock.local, sock.peer
+    return sock.local if name in ("bind", "listen", "sendto") else result
+
+
+def _set_options(sock: Socket, keepalive: Any, **attributes: Any) -> None:
+    vars(sock).update(attributes)
+    if isinstance(sock, StreamSocket):
+        sock.set_keepalive(keepalive)
+
+
+def socket_state(sock: Socket) -> int:
+    """Return the bits by which the shim knows a socket's state."""
+    state = sock.events() | PEER_SHUT * sock.has_input_ended
+    return state | CONNECTED * sock.is_connected | PLAINTEXT * sock.plaintext
 
 
 class SocketTable:
@@ -20,14 +59,14 @@ class SocketTable:
     ) -> None:
         self._host, self._wake, self._refused = host, wake, refused
         self._connecting: dict[int, str] = {}
-        self._sockets: dict[int, StreamSocket | DatagramSocket] = {}
+        self._sockets: dict[int, Socket] = {}
         self._states: dict[int, int] = {}
         self._changed: dict[int, int] = {}
 
     def call(self, number: int, name: str, *arguments: Any) -> Any:
         """Make a call on a socket, and return a result that can be marshalled. Raises OSError."""
         if name == "open":
-            self._add(number, self._host.stream() if arguments[0] else self._host.datagram())
+            self._add(number, open_socket(self._host, *arguments))
             return None
         if (sock := self._sockets.get(number)) is None:
             raise OSError(errno.EBADF, "Bad file descriptor")
@@ -55,24 +94,18 @@ class SocketTable:
         for number in list(self._sockets):
             self.call(number, "close")
 
-    def _call(self, sock: Any, name: str, arguments: tuple[Any, ...]) -> Any:
-        if name == "options":
-            keepalive, sock.user_timeout_s = arguments
-            return sock.set_keepalive(keepalive)
-        if not hasattr(sock, name):
-            raise OSError(errno.EOPNOTSUPP, "Operation not supported")
-        if name == "accept":
-            accepted = sock.accept()
-            self._add(arguments[0], accepted)
-            return accepted.local, accepted.peer
-        result = getattr(sock, name)(*arguments)
-        if name == "take_error":
-            return (result.errno or errno.ECONNREFUSED) if result else 0
-        return sock.local if name in ("bind", "listen", "connect", "sendto") else result
+    def _call(self, sock: Socket, name: str, arguments: tuple[Any, ...]) -> Any:
+        if name != "accept":
+            return call_socket(sock, name, *arguments)
+        accepted = call_socket(sock, name)
+        self._add(arguments[0], accepted)
+        return accepted.local, accepted.peer
 
-    def _add(self, number: int, sock: StreamSocket | DatagramSocket) -> None:
+    def _add(self, number: int, sock: Socket) -> None:
         self._sockets[number], self._states[number] = sock, -1
         sock.on_change = partial(self._on_change, number)
+        if isinstance(sock, UnixSocket):
+            sock.on_update = partial(self._refresh, number)
         self._refresh(number)
 
     def _on_change(self, number: int) -> None:
@@ -82,12 +115,8 @@ class SocketTable:
 
     def _refresh(self, number: int) -> None:
         sock = self._sockets[number]
-        state = sock.events()
-        if isinstance(sock, StreamSocket):
-            state |= CONNECTED * sock.is_connected | PLAINTEXT * sock.plaintext
-            if sock.is_connected:
-                self._connecting.pop(number, None)
-        elif sock.peer:
-            state |= CONNECTED
+        state = socket_state(sock)
+        if state & CONNECTED:
+            self._connecting.pop(number, None)
         if state != self._states[number]:
             self._states[number] = self._changed[number] = state

@@ -1,4 +1,4 @@
-"""TCP and UDP between simulated hosts, in memory.
+"""TCP, UDP and Unix sockets of simulated hosts, in memory.
 
 Sockets have the non-blocking BSD calls and are driven by timers, so they need no task and work on
 any event loop. A ``Fabric`` decides names, routes, latency and loss. ``connect`` and ``listen``
@@ -25,6 +25,7 @@ from kube_actors.machine.network.endpoints import (
 from kube_actors.machine.network.hosts import CURRENT_PROGRAM, Fabric, Host, LocalProgram, Network
 from kube_actors.machine.network.streams import Listener, Stream, connect, listen, look_up
 from kube_actors.machine.network.tcp import StreamSocket
+from kube_actors.machine.network.unix import UnixSocket
 
 __all__ = [
     "ANY_PORT",
@@ -52,5 +53,6 @@ __all__ = [
     "Socket",
     "Stream",
     "StreamSocket",
+    "UnixSocket",
     "WRITABLE",
 ]

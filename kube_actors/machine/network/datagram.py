@@ -1,6 +1,7 @@
 """UDP: datagrams that may be lost or overtaken, but never split or joined."""
 
 import errno
+import socket
 from collections import deque
 from functools import partial
 from typing import Final
@@ -35,7 +36,19 @@ class DatagramSocket(Socket):
 
     def events(self) -> int:
         """Return the bits that ``poll`` would report."""
-        return WRITABLE | (READABLE if self._queue else 0) | (ERROR if self._error else 0)
+        readable = READABLE if self._queue or self._read_shut else 0
+        return WRITABLE | readable | (ERROR if self._error else 0)
+
+    def unread_bytes(self) -> int:
+        """Return the size of the next datagram."""
+        return len(self._queue[0][0]) if self._queue else 0
+
+    def shutdown(self, how: int) -> None:
+        """End one direction or both. Without a peer it raises OSError, but still wakes readers."""
+        self._read_shut |= how != socket.SHUT_WR
+        self._write_shut |= how != socket.SHUT_RD
+        if self.peer is None:
+            raise os_error(errno.ENOTCONN)
 
     def connect(self, address: Endpoint) -> None:
         """Set the destination of ``send``, and receive only from there."""
@@ -51,6 +64,8 @@ class DatagramSocket(Socket):
         """Send a datagram. If it is refused, only a connected socket learns of that, later."""
         if len(data) > DATAGRAM_BYTES_MAX:
             raise os_error(errno.EMSGSIZE)
+        if self._write_shut:
+            raise os_error(errno.EPIPE)
         if error := self.take_error():
             raise error
         try:
@@ -105,7 +120,7 @@ class DatagramSocket(Socket):
     def _arrive(
         self, target: Interface, data: bytes, source: Endpoint, dialled: Endpoint, routed: Endpoint
     ) -> None:
-        receiver = target.bound(self.protocol, routed)
+        receiver = target.receiver(self.protocol, source, dialled, routed)
         if not isinstance(receiver, DatagramSocket) or receiver.peer not in (None, source):
             if (delay_s := target.delay_to(self.host)) is not None:
                 self.host.timers.after(delay_s, self._refused)

@@ -1,4 +1,4 @@
-"""What TCP and UDP sockets share: addresses, a host's table of ports, and errors."""
+"""What all sockets share: addresses, a host's table of ports, and errors."""
 
 import errno
 import os
@@ -80,7 +80,7 @@ class Interface(ABC):
     def __init__(self, ip: str, timers: Scheduler, middlebox: Middlebox) -> None:
         self.ip, self.timers, self.middlebox = ip, timers, middlebox
         self.is_powered = True
-        self._ports: dict[tuple[str, int], dict[str, Socket]] = {}
+        self._ports: dict[tuple[str, int], dict[Socket, str]] = {}
         self._assigned = 0
 
     @abstractmethod
@@ -110,25 +110,54 @@ class Interface(ABC):
         if ip != self.ip and not is_loopback(ip):
             raise os_error(errno.EADDRNOTAVAIL)
         port = port or self._free_port(sock.protocol)
-        users = self._ports.setdefault((sock.protocol, port), {})
-        for other in users:
-            if other == ip or ((":" in other) == (":" in ip) and {other, ip} & {*WILDCARDS}):
-                raise os_error(errno.EADDRINUSE)
-        users[ip] = sock
+        self.check_free(sock, (ip, port))
+        self._ports.setdefault((sock.protocol, port), {})[sock] = ip
         return ip, port
 
-    def release(self, protocol: str, address: Endpoint) -> None:
-        """Free an address that ``claim`` returned."""
-        users = self._ports[protocol, address[1]]
-        del users[address[0]]
-        if not users:
-            del self._ports[protocol, address[1]]
+    def check_free(self, sock: "Socket", address: Endpoint) -> None:
+        """Raise OSError if another socket has the address, and the two may not share it."""
+        ip, port = address
+        for other, its_ip in self._ports.get((sock.protocol, port), {}).items():
+            overlaps = _covers(sock, ip, its_ip) or _covers(other, its_ip, ip)
+            shares = (sock.reuses_port and other.reuses_port) or (
+                sock.reuses_address and other.reuses_address and not other.is_listening
+            )
+            if other is not sock and overlaps and not shares:
+                raise os_error(errno.EADDRINUSE)
 
-    def bound(self, protocol: str, address: Endpoint) -> "Socket | None":
-        """Return the socket that gets the packets for an address of this host."""
+    def release(self, sock: "Socket", port: int) -> None:
+        """Free a port that ``claim`` returned."""
+        users = self._ports[sock.protocol, port]
+        del users[sock]
+        if not users:
+            del self._ports[sock.protocol, port]
+
+    def bound(
+        self, protocol: str, address: Endpoint, source: Endpoint | None = None
+    ) -> "Socket | None":
+        """Return the socket that gets the packets from ``source`` for an address of this host."""
         ip, port = address
         users = self._ports.get((protocol, port)) or self._ports.get((protocol, ANY_PORT), {})
-        return users.get(ip) or (None if ":" in ip else users.get("0.0.0.0")) or users.get("::")
+        found = [sock for sock, its_ip in users.items() if _covers(sock, its_ip, ip)]
+        if len(found) < 2:
+            return found[0] if found else None
+
+        def rank(sock: Socket) -> tuple[bool, ...]:
+            peers = sock.peer == source, sock.peer is None
+            return sock.is_listening, *peers, users[sock] == ip, users[sock] != "::"
+
+        best = max(map(rank, found))
+        found = [sock for sock in found if rank(sock) == best]
+        return found[source[1] % len(found) if source and found[-1].reuses_port else -1]
+
+    def receiver(
+        self, protocol: str, source: Endpoint | None, dialled: Endpoint, routed: Endpoint
+    ) -> "Socket | None":
+        """Return the socket that gets a packet. Routes name a dual-stack host by IPv4 alone."""
+        if ":" in dialled[0] and ":" not in routed[0]:
+            over_ipv6 = self.bound(protocol, ("::", routed[1]), source)
+            return over_ipv6 or self.bound(protocol, routed, source)
+        return self.bound(protocol, routed, source)
 
     def _free_port(self, protocol: str) -> int:
         for _ in _EPHEMERAL:
@@ -137,6 +166,13 @@ class Interface(ABC):
             if (protocol, port) not in self._ports:
                 return port
         raise os_error(errno.EADDRNOTAVAIL)
+
+
+def _covers(sock: "Socket", bound_ip: str, ip: str) -> bool:
+    """Check whether a socket that is bound to ``bound_ip`` gets the packets for ``ip``."""
+    if bound_ip == "::":
+        return ":" in ip or not sock.is_ipv6_only
+    return bound_ip == ip or (bound_ip == "0.0.0.0" and ":" not in ip)
 
 
 def _ignore() -> None:
@@ -150,9 +186,13 @@ class Socket(ABC):
         local: Its own address, once it has one.
         peer: The address that it was connected to; for a Service, not that of the pod behind it.
         on_change: Called from a timer when ``events`` may have changed. It must not raise.
+        reuses_address: As ``SO_REUSEADDR``.
+        reuses_port: As ``SO_REUSEPORT``.
+        is_ipv6_only: As ``IPV6_V6ONLY``.
     """
 
     protocol: ClassVar[str]
+    reuses_address = reuses_port = is_ipv6_only = plaintext = False
 
     def __init__(self, host: Interface) -> None:
         self.host = host
@@ -162,6 +202,22 @@ class Socket(ABC):
         self.is_closed = False
         self._claimed: Endpoint | None = None
         self._error: OSError | None = None
+        self._read_shut = self._write_shut = False
+
+    @property
+    def is_connected(self) -> bool:
+        """True while it has a peer."""
+        return self.peer is not None
+
+    @property
+    def is_listening(self) -> bool:
+        """True while it takes connections on a port."""
+        return False
+
+    @property
+    def has_input_ended(self) -> bool:
+        """True if nothing more will arrive, as ``POLLRDHUP`` reports."""
+        return self._read_shut
 
     @abstractmethod
     def events(self) -> int:
@@ -182,7 +238,7 @@ class Socket(ABC):
         """Free the socket's port."""
         self.is_closed, self.on_change = True, _ignore
         if self._claimed:
-            self.host.release(self.protocol, self._claimed)
+            self.host.release(self, self._claimed[1])
             self._claimed = None
 
     def _source(self, destination: str) -> Endpoint:

@@ -47,6 +47,10 @@ class Fabric:
     def note_refusal(self, source: "Host", to: Endpoint) -> None:
         """Hear that nothing listens where a connection has arrived."""
 
+    def share_kernel(self, one: "Host", other: "Host") -> bool:
+        """Check whether two hosts are on one machine, where a Unix socket can connect them."""
+        return one is other
+
     def delay_s(self, source: "Host", target: "Host") -> float | None:
         """Return the seconds that one packet takes, or None if it is lost."""
         return LATENCY_S
@@ -61,6 +65,8 @@ class Network:
         self.middlebox = middlebox or Middlebox()
         self.timers, self.fabric = timers, fabric or Fabric()
         self.hosts: dict[str, Host] = {}
+        self.socket_files: dict[object, Any] = {}
+        """The Unix socket of each file that one has created, or None once it is closed."""
 
     def add_host(self, ip: str, name: str = "") -> "Host":
         """Add a host. It takes the address from an earlier one, whose connections it resets."""
@@ -74,6 +80,8 @@ class Host(Interface):
     def __init__(self, network: Network, ip: str, name: str) -> None:
         super().__init__(ip, network.timers, network.middlebox)
         self.network, self.name = network, name
+        self.abstract_names: dict[object, Any] = {}
+        """The Unix sockets that are bound without a file."""
 
     def stream(self) -> StreamSocket:
         """Create a TCP socket."""

@@ -70,6 +70,7 @@ class StreamSocket(Socket):
         plaintext: Set on a listener that expects no TLS handshake, even from an ``https`` client.
             Both ends of its connections have it too.
         user_timeout_s: How long data may go unacknowledged, as ``TCP_USER_TIMEOUT``; 0 for 15 min.
+        resets_on_close: As ``SO_LINGER`` with a timeout of 0.
         is_accepted: Whether this is the server's end of a connection.
         filter: If set, it gets the bytes that arrive.
     """
@@ -80,7 +81,7 @@ class StreamSocket(Socket):
         super().__init__(host)
         self.plaintext = False
         self.user_timeout_s = 0.0
-        self.is_accepted = False
+        self.is_accepted = self.resets_on_close = False
         self.filter: StreamFilter | None = None
         self._throttled: _Segment | None = None
         self._state = _State.UNCONNECTED
@@ -89,7 +90,7 @@ class StreamSocket(Socket):
         self._backlog_max = 0
         self._unread, self._unacknowledged = bytearray(), bytearray()
         self._received = self._acknowledged = 0
-        self._read_shut = self._write_shut = self._peer_finished = self._window_full = False
+        self._peer_finished = self._window_full = False
         self._segment: _Segment | None = None
         self._retransmission: Cancellable | None = None
         self._backoff_s = self._stalled_s = self._heard_s = self._latency_s = 0.0
@@ -100,6 +101,20 @@ class StreamSocket(Socket):
     def is_connected(self) -> bool:
         """True from the end of the handshake until a reset or timeout."""
         return self._state is _State.CONNECTED
+
+    @property
+    def is_listening(self) -> bool:
+        """True while it takes connections."""
+        return self._backlog is not None
+
+    @property
+    def has_input_ended(self) -> bool:
+        """True if nothing more will arrive, as ``POLLRDHUP`` reports."""
+        return self._read_shut or self._peer_finished or self._state is _State.RESET
+
+    def unread_bytes(self) -> int:
+        """Return the number of bytes that ``recv`` has ready."""
+        return len(self._unread)
 
     def events(self) -> int:
         """Return the bits that ``poll`` would report."""
@@ -124,6 +139,8 @@ class StreamSocket(Socket):
             raise os_error(errno.EINVAL)
         if self.local is None:
             self.bind(("", 0))
+        elif self.reuses_address:
+            self.host.check_free(self, self.local)
         self._state, self._backlog = _State.LISTENING, self._backlog or deque()
         self._backlog_max = max(0, min(backlog, BACKLOG_MAX))
 
@@ -172,7 +189,8 @@ class StreamSocket(Socket):
     def _syn_arrives(self, attempt: int, routed: Endpoint, target: Interface) -> None:
         if self._state is not _State.CONNECTING:
             return
-        listener, delay_s = target.bound(self.protocol, routed), target.delay_to(self.host)
+        listener = target.receiver(self.protocol, self.local, self.peer or routed, routed)
+        delay_s = target.delay_to(self.host)
         if delay_s is None:
             self._retry_syn(attempt, routed)
         elif not isinstance(listener, StreamSocket) or listener._backlog is None:
@@ -393,7 +411,7 @@ class StreamSocket(Socket):
 
     def close(self) -> None:
         """Send what is queued and end the stream; with unread data, reset the connection."""
-        if self._unread or self._state is not _State.CONNECTED:
+        if self._unread or self.resets_on_close or self._state is not _State.CONNECTED:
             self.abort()
         else:
             super().close()

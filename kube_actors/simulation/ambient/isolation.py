@@ -1,7 +1,7 @@
 """Handles what cannot follow a run.
 
-Child processes and real timers work, with a note. Process pools, TLS on a blocking socket and
-further event loops are rejected.
+Child processes and real timers work, with a note. Process pools and further event loops are
+rejected.
 """
 
 import asyncio
@@ -10,7 +10,6 @@ import multiprocessing.process
 import multiprocessing.queues
 import os
 import signal
-import ssl
 import subprocess
 from functools import partial
 from typing import Any, Final
@@ -28,9 +27,7 @@ from kube_actors.simulation.ambient.interception import (
 from kube_actors.simulation.ambient.state import Run
 
 _LOOP: Final = "it runs a second event loop", "await the coroutine, or use the async client"
-_TLS: Final = "it starts TLS on a blocking socket", "use an async client, or run it as a pod"
 _REJECTED: Final = (
-    (ssl.SSLContext, "wrap_socket", _TLS),
     (asyncio.events, "new_event_loop", _LOOP),
     (asyncio, "new_event_loop", _LOOP),
     (trio._core._run, "setup_runner", _LOOP),

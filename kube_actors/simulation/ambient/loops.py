@@ -11,6 +11,7 @@ from functools import partial
 from threading import get_ident
 from typing import Any
 
+from kube_actors.machine.guest.shim.net import descriptor_of
 from kube_actors.machine.guest.shim.scheduling import in_start_order
 from kube_actors.machine.network import READABLE, WRITABLE
 from kube_actors.simulation.ambient.interception import (
@@ -20,8 +21,7 @@ from kube_actors.simulation.ambient.interception import (
     module_of,
     outside,
 )
-from kube_actors.simulation.ambient.polling import descriptor_of, socket_of
-from kube_actors.simulation.ambient.sockets import SimulatedSocket
+from kube_actors.simulation.ambient.polling import SimulatedSocket, socket_of
 from kube_actors.simulation.ambient.state import Run, current_run
 from kube_actors.simulation.determinism import ShuffledLoop, set_of_this_thread
 
@@ -83,9 +83,6 @@ class SocketLoop(BaseSelectorEventLoop):
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
         """Resolve a name in the simulation, which needs no thread."""
         return socket.getaddrinfo(host, port, **options)
-
-    async def _sock_sendfile_native(self, *_: Any) -> None:
-        raise asyncio.SendfileNotAvailableError("the socket is simulated")
 
     def _watch(self, events: int, file: Any, handle: asyncio.Handle) -> asyncio.Handle:
         sock = socket_of(current_run(), file)

@@ -9,7 +9,6 @@ from functools import partial
 from random import Random
 from threading import Thread, get_ident
 from typing import Any, Final, NoReturn
-from weakref import WeakValueDictionary
 
 from kube_actors.machine.guest.shim.scheduling import ScheduledThread, never
 from kube_actors.machine.network import CURRENT_PROGRAM, Host, Network
@@ -35,6 +34,7 @@ class Run:
     Attributes:
         loopback: The host that the run's code reaches as ``localhost``.
         hosts: For each running cluster, a function that returns its host there. The last is used.
+        locked: The real descriptors through which it has locked files.
         refusal: The message of the first call that was rejected, even if the caller caught it.
         abort: Ends the run with an error. Any thread may call it.
     """
@@ -58,7 +58,8 @@ class Run:
         self.entropy = {"": Random(f"{seed}/entropy")}
         self.loopback = Network(self.scheduler).add_host("127.0.0.1", "localhost")
         self.hosts: list[Callable[[], Host]] = []
-        self.sockets: WeakValueDictionary[int, Any] = WeakValueDictionary()
+        self.sockets: dict[int, Any] = {}
+        self.locked: set[int] = set()
         self.descriptors = itertools.count(FIRST_DESCRIPTOR)
         self.executors: dict[ThreadPoolExecutor, dict[str, Any]] = {}
         self.refusal = ""

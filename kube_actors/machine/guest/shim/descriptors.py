@@ -1,80 +1,56 @@
-"""Maps file descriptors to the sockets that the simulated host keeps for the guest."""
+"""Replaces the functions that use or wait for a guest's descriptors: sockets and real pipes."""
 
 from __future__ import annotations
 
-import itertools
+import importlib
 import os
-import socket
-from select import POLLERR, POLLHUP, POLLNVAL, POLLOUT
+import posix
+import select
+import selectors
+from functools import partial, partialmethod
 from typing import Any
 
+from . import net
+from .backend import backend
 from .clocks import Builtin
-from .kernel import kernel
-
-_numbers = itertools.count(1)
 
 
-class Remote:
-    """A socket of the simulated host. It is closed with its last descriptor."""
-
-    def __init__(self) -> None:
-        self.number = next(_numbers)
-        self.local: Any = None
-        self.peer: Any = None
-        self.path: Any = None
-        self.descriptors = 0
-        self.resets_on_close = self.is_connecting = self.is_listening = False
-        kernel.socket_states[self.number] = POLLOUT
-
-    def call(self, name: str, *arguments: Any) -> Any:
-        """Make a call on the socket, and return its result. Raises OSError."""
-        return kernel.call("socket", self.number, name, *arguments)
-
-    def post(self, name: str, *arguments: Any) -> None:
-        """Queue a call that has no result."""
-        kernel.events.append(("socket", self.number, name, *arguments))
-
-    def has(self, bits: int) -> int:
-        """Return those of ``bits`` that are set in the socket's state."""
-        return kernel.socket_states.get(self.number, POLLNVAL) & bits
-
-    def poll(self, mask: int) -> int:
-        """Return what ``poll`` reports for ``mask``."""
-        return self.has(mask | POLLERR | POLLHUP | POLLNVAL)
+def _read(descriptor: int, size: int) -> bytes:
+    """Let other threads run while a pipe is empty."""
+    masks = {descriptor: select.POLLIN}
+    if size and descriptor >= 0 and not backend.poll_real(masks) and os.get_blocking(descriptor):
+        backend.poll(masks, None)
+    return posix.read(descriptor, size)
 
 
-remotes: dict[int, Remote] = {}
+def _dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
+    posix.dup2(fd, fd2, inheritable)
+    if fd in backend.sockets:
+        backend.attach(fd2, backend.sockets[fd])
+    else:
+        backend.release(fd2)
+    return fd2
 
 
-def attach(descriptor: int, remote: Remote) -> None:
-    """Make a descriptor stand for a socket."""
-    release(descriptor)
-    remotes[descriptor] = remote
-    remote.descriptors += 1
-
-
-def release(descriptor: int) -> None:
-    """Forget a descriptor that is being closed."""
-    if remote := remotes.pop(descriptor, None):
-        remote.descriptors -= 1
-        if not remote.descriptors:
-            kernel.socket_states.pop(remote.number, None)
-            remote.post("abort" if remote.resets_on_close else "close")
+def _with_backend(base: Any) -> Any:
+    return type(base.__name__, (base,), {"__init__": partialmethod(base.__init__, backend)})
 
 
 def install() -> None:
-    """Follow the functions that duplicate and close descriptors."""
-    real_dup, real_close = os.dup, os.close
-
-    def dup(descriptor: int) -> int:
-        copy = real_dup(descriptor)
-        if descriptor in remotes:
-            attach(copy, remotes[descriptor])
-        return copy
-
-    def close(fd: int) -> None:
-        release(fd)
-        real_close(fd)
-
-    for module in (os, socket):
-        vars(module).update(dup=Builtin(dup, "dup"), close=Builtin(close, "close"))
+    """Replace the functions, and the selectors that have already captured them."""
+    vars(os).update(read=_read, dup2=Builtin(_dup2, "dup2"))
+    for qualified, function in net.DESCRIPTOR_FUNCTIONS.items():
+        owner, _, name = qualified.partition(".")
+        module = importlib.import_module(owner)
+        if real := getattr(module, name, None):
+            setattr(module, name, Builtin(partial(function, backend, real), name))
+    vars(select).update(
+        poll=_with_backend(net.Poll),
+        select=Builtin(partial(net.select, backend, select.select), "select"),
+    )
+    if hasattr(select, "epoll"):
+        vars(select).update(epoll=_with_backend(net.Epoll))
+    selectors.PollSelector._selector_cls = select.poll  # type: ignore[attr-defined]
+    for name in ("Default", "Select", "Epoll", "Kqueue"):
+        if name + "Selector" in vars(selectors):
+            vars(selectors)[name + "Selector"] = selectors.PollSelector

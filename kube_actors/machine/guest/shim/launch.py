@@ -17,7 +17,7 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any, NoReturn
 
-from . import sockets
+from .backend import dialled
 from .kernel import kernel
 from .origins import location
 
@@ -85,7 +85,7 @@ def _run_main(target: str, is_module: bool, is_code: bool, arguments: list[str])
             code = compile(file.read(), target, "exec", dont_inherit=True)
         exec(code, vars(main))
     # A file of kopf handlers does nothing by itself.
-    if kernel.is_operator and not sockets.dialled - {"127.0.0.1"} and _has_handlers():
+    if kernel.is_operator and not dialled - {"127.0.0.1"} and _has_handlers():
         _run_kopf(sys.modules["kopf"], arguments)
 
 

@@ -18,17 +18,7 @@ import tempfile
 from contextlib import suppress
 from typing import Any
 
-from . import (
-    container,
-    descriptors,
-    entropy,
-    hashes,
-    interception,
-    polling,
-    processes,
-    signals,
-    sockets,
-)
+from . import container, descriptors, entropy, hashes, interception, processes, signals, sockets
 from .isolation import leave_network
 from .kernel import kernel, receive
 from .libraries import adapt
@@ -45,19 +35,10 @@ def serve(descriptor: int, search_path: str) -> None:
     os.set_inheritable(descriptor, False)
     gc.disable()
     leave_network()
-    for module in (
-        hashes,
-        interception,
-        entropy,
-        descriptors,
-        sockets,
-        polling,
-        processes,
-        signals,
-    ):
+    for module in (hashes, interception, entropy, descriptors, sockets, processes, signals):
         module.install()
     # These import ssl, asyncio and logging, which must find the replacements above.
-    for name in ("names", "sqlite", "tls", "mounts", "event_loop"):
+    for name in ("sqlite", "tls", "mounts", "event_loop"):
         importlib.import_module("." + name, __package__).install()
     from . import launch, mounts
 

@@ -1,4 +1,4 @@
-"""TLS on simulated sockets: OpenSSL works on memory buffers, which this fills and drains.
+"""A guest's TLS contexts: which connections are encrypted, and whom they trust.
 
 OpenSSL reads the machine's clock, so the validity periods of certificates are not checked. A peer
 that is marked as plain text, such as the API server, gets no handshake.
@@ -8,113 +8,22 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import ssl
-import weakref
 from contextlib import suppress
-from functools import partialmethod
 from typing import Any
 
 from . import plaintext
-from .descriptors import remotes
+from .backend import backend, resolved
 from .kernel import kernel
-from .names import resolved
-from .states import PLAINTEXT
+from .net import PLAINTEXT, tls
 
 _NO_CHECK_TIME = 0x200000
-_HEADER_BYTES, _WRITE_MAX = 5, 1 << 16
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 _Context: Any = ssl.SSLContext
 _real = {
     name: getattr(_Context, name)
     for name in ("wrap_socket", "wrap_bio", "_wrap_bio", "load_verify_locations", "load_cert_chain")
 }
-
-
-class _Session:
-    """Stands for the C object behind an ``SSLSocket``, which would use the real descriptor."""
-
-    def __init__(self, context: Any, sock: Any, *arguments: Any, **options: Any) -> None:
-        self._socket = weakref.ref(sock)
-        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context._wrap_bio(self._incoming, self._outgoing, *arguments, **options)
-        self._header = self._unsent = b""
-        self._record_left = self._written = 0
-        self._is_flushing = False
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._tls, name)
-
-    def __setattr__(self, name: str, value: Any) -> None:
-        if name.startswith("_"):
-            vars(self)[name] = value
-        else:
-            setattr(self._tls, name, value)
-
-    def do_handshake(self) -> None:
-        self._complete(self._tls.do_handshake)
-
-    def read(self, *arguments: Any) -> Any:
-        return self._complete(self._tls.read, *arguments)
-
-    def write(self, data: Any) -> int:
-        # After SSLWantWriteError the caller repeats the data, which is encrypted already.
-        if not self._written:
-            self._written = self._complete(self._tls.write, memoryview(data).cast("B")[:_WRITE_MAX])
-        self._flush()
-        written, self._written = self._written, 0
-        return written
-
-    def shutdown(self) -> Any:
-        self._complete(self._tls.shutdown)
-        return self._socket()
-
-    def _complete(self, operation: Any, *arguments: Any) -> Any:
-        while True:
-            try:
-                with suppress(ssl.SSLWantReadError):
-                    return operation(*arguments)
-            finally:
-                if operation != self._tls.write:
-                    with suppress(OSError):  # The next read or write reports it.
-                        self._flush()
-            self._fill()
-
-    def _flush(self) -> None:
-        if self._is_flushing:  # Another thread is at it.
-            return
-        self._is_flushing = True
-        try:
-            while self._unsent or self._outgoing.pending:
-                self._unsent += self._outgoing.read()
-                self._unsent = self._unsent[socket.socket.send(self._raw(), self._unsent) :]
-        except BlockingIOError:
-            raise ssl.SSLWantWriteError(ssl.SSL_ERROR_WANT_WRITE, "the buffer is full") from None
-        finally:
-            self._is_flushing = False
-
-    def _fill(self) -> None:
-        """Read no further than the current record, so that ``select`` reports the next one."""
-        if self._outgoing.pending:
-            self._flush()
-        try:
-            wanted = self._record_left or _HEADER_BYTES - len(self._header)
-            data = socket.socket.recv(self._raw(), wanted)
-        except BlockingIOError:
-            raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "no data has arrived") from None
-        if not data:
-            self._incoming.write_eof()
-            return
-        self._incoming.write(data)
-        if self._record_left:
-            self._record_left -= len(data)
-        elif len(data) == wanted:
-            self._header, self._record_left = b"", int.from_bytes((self._header + data)[3:], "big")
-        else:
-            self._header += data
-
-    def _raw(self) -> Any:
-        return self._socket()
 
 
 def _load_certificate(context: Any, *arguments: Any, **options: Any) -> None:
@@ -129,7 +38,7 @@ def _offer_certificate(context: Any, server_side: bool) -> None:
 
 def _wrap_socket(context: Any, sock: Any, *arguments: Any, **options: Any) -> Any:
     _offer_certificate(context, options.get("server_side", False))
-    remote = remotes.get(sock.fileno())
+    remote = backend.sockets.get(sock.fileno())
     is_plain = kernel.is_operator or (remote and remote.has(PLAINTEXT))
     wrap = plaintext.wrap_socket if is_plain else _real["wrap_socket"]
     return wrap(context, sock, *arguments, **options)
@@ -148,7 +57,7 @@ def _wrap_bio(
     name = server_hostname.decode() if isinstance(server_hostname, bytes) else server_hostname
     addresses = resolved.get(name, [name])
     is_plain = kernel.is_operator or any(
-        remote.has(PLAINTEXT) and remote.peer[0] in addresses for remote in remotes.values()
+        remote.has(PLAINTEXT) and remote.peer[0] in addresses for remote in backend.sockets.values()
     )
     wrap = plaintext.Object if is_plain else _real["wrap_bio"]
     return wrap(context, incoming, outgoing, server_side, server_hostname, session)
@@ -182,7 +91,7 @@ def install() -> None:
     """Replace the methods of ``SSLContext`` that start a session or read authorities."""
     vars(ssl)["RAND_bytes"] = os.urandom
     _Context.wrap_socket, _Context.wrap_bio = _wrap_socket, _wrap_bio
-    _Context._wrap_socket = partialmethod(_Session)
+    _Context._wrap_socket = tls.wrap_socket
     _Context._wrap_bio = _start_session
     _Context.load_verify_locations = _load_authorities
     _Context.load_cert_chain = _load_certificate

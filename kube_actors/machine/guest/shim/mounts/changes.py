@@ -84,6 +84,8 @@ def _read(place: Place, start: int, end: int) -> bytes | None:
 
 _readers: dict[int, int] = {}
 _READERS_MAX = 32
+locked: set[int] = set()
+"""The descriptors through which the guest has taken a lock."""
 
 
 def _reader(path: str) -> int:
@@ -91,8 +93,18 @@ def _reader(path: str) -> int:
     inode = posix.stat(path).st_ino
     _readers[inode] = _readers.pop(inode, 0) or posix.open(path, os.O_RDONLY)
     if len(_readers) > _READERS_MAX:
-        posix.close(_readers.pop(next(iter(_readers))))
+        held = _locked_inodes()
+        for other in [other for other in _readers if other not in held][:-_READERS_MAX]:
+            posix.close(_readers.pop(other))
     return _readers[inode]
+
+
+def _locked_inodes() -> set[int]:
+    inodes = set()
+    for descriptor in locked - {*_readers.values()}:
+        with suppress(OSError):
+            inodes.add(posix.fstat(descriptor).st_ino)
+    return inodes
 
 
 def backup(place: Place) -> tuple[int, int, bytes | None] | None:

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from ..backend import backend
 from ..kernel import kernel
 from ..origins import location
 from . import changes, faults
@@ -22,6 +23,7 @@ from .paths import call, simulated, truncate
 from .table import Place, file_type, table
 
 _OUTPUTS = ("/dev/stdout", "/dev/stderr", "/proc/1/fd/", "/proc/self/fd/")
+_fcntl = fcntl.fcntl
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 
 
@@ -58,7 +60,7 @@ def _writing(descriptor: int, offset: int | None, length: int, action: Callable[
     place = _regular(descriptor)
     if place is None:
         return action()
-    flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+    flags = _fcntl(descriptor, fcntl.F_GETFL)
     if offset is None:
         offset = posix.lseek(descriptor, 0, os.SEEK_CUR)
     written = changes.write(place, None if flags & os.O_APPEND else offset, length, action)
@@ -173,6 +175,8 @@ def open_file(
     opener: Any = None,
 ) -> Any:
     """Open a file as the built-in ``open`` does."""
+    if isinstance(file, int) and file in backend.sockets:
+        backend.refuse("open on a socket")
     is_writing = isinstance(mode, str) and not set(mode).isdisjoint("wax+")
     place = simulated(table.find(file)) if isinstance(mode, str) else None
     if place and not (is_writing or kernel.file_faults or place.mount.kind == "journaled"):

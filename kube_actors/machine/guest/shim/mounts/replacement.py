@@ -19,7 +19,7 @@ from ..clocks import Builtin
 from ..isolation import skip_syncs
 from ..kernel import kernel
 from ..origins import SHIM, STDLIB
-from . import descriptors, namespace, paths
+from . import descriptors, locks, namespace, paths
 from .table import Mount, file_type, table
 
 _CAPABILITIES = ("dir_fd", "fd", "follow_symlinks", "effective_ids")
@@ -40,6 +40,7 @@ class _Function(Builtin):
 
 def install() -> None:
     """Replace the file functions, also where the standard library has copied them."""
+    locks.install()
     replaced = {id(open): _Function(partial(descriptors.open_file, open), "io", "open")}
     for names, function in {**paths.FUNCTIONS, **descriptors.FUNCTIONS}.items():
         for name in vars(os).keys() & names.split():
