@@ -52,6 +52,7 @@ nav:
       - fault-reference.md
       - file-formats.md
       - waiting.md
+      - sockets.md
       - Kubernetes behaviour: [differences.md, pod-lifecycle.md, scheduling.md, conformance.md]
       - limits.md
       - platforms.md

@@ -230,7 +230,7 @@ def datagrams():
 
 
 KEEPALIVE = socket.SOL_SOCKET, socket.SO_KEEPALIVE
-IDLE = socket.IPPROTO_TCP, getattr(socket, 'TCP_KEEPIDLE', None)
+IDLE = socket.IPPROTO_TCP, getattr(socket, "TCP_KEEPIDLE", None)
 V6ONLY = socket.IPPROTO_IPV6, socket.IPV6_V6ONLY
 
 
@@ -329,7 +329,11 @@ def sendfile():
         file.write(b"abcdef" + bytes(1 << 20))
         file.seek(1)
         for offset in 3, None:
-            yield os.sendfile(client.fileno(), file.fileno(), offset, 2), server.recv(9), file.tell()
+            yield (
+                os.sendfile(client.fileno(), file.fileno(), offset, 2),
+                server.recv(9),
+                file.tell(),
+            )
         received = in_thread(server.makefile("rb").read)
         yield client.sendfile(file, 6), client.close(), len(received())
 

@@ -187,7 +187,7 @@ class FileSystem:
         """Record a change that a guest has made below mount ``number``; see ``Journal``."""
         mount = self.mounts[number]
         if mount.on_write is None:
-            if change == "rename":
+            if change in ("rename", "link"):
                 details = (mount.sub_path + details[0], *details[1:])
             getattr(mount.volume.journal(self._machine), change)(mount.sub_path + rest, *details)
         elif change == "write" and mount.source(rest).is_file():

@@ -47,6 +47,8 @@ class _NameChange:
     source: str = ""
     old: Backup | None = None
     old_writes: list[_Write] = Factory(list)
+    twin: str = ""
+    """Another name of the ``old`` file."""
 
     @property
     def cost(self) -> int:
@@ -59,6 +61,8 @@ class Journal:
     def __init__(self) -> None:
         self._names: deque[_NameChange] = deque()
         self._writes: dict[str, list[_Write]] = {}
+        self._links: dict[str, list[str]] = {}
+        """All names of each file that has several. Its writes are kept under the first."""
         self._cost = 0
 
     def __bool__(self) -> bool:
@@ -70,12 +74,18 @@ class Journal:
         if old is None:
             self.sync(path)
         else:
-            self._writes.setdefault(path, []).append(write := _Write(offset, length, old, size))
+            write = _Write(offset, length, old, size)
+            self._writes.setdefault(self._first_name(path), []).append(write)
             self._grow(write.cost)
 
     def create(self, path: str) -> None:
         """Record a new file, directory or link."""
         self.rename(path, "", None)
+
+    def link(self, path: str, source: str) -> None:
+        """Record that ``path`` became another name of the file ``source``."""
+        self.create(path)
+        self._add_name(path, source)
 
     def remove(self, path: str, old: Backup) -> None:
         """Record the removal of a file, directory or link."""
@@ -83,16 +93,20 @@ class Journal:
 
     def rename(self, path: str, source: str, old: Backup | None) -> None:
         """Record that ``source`` became ``path``, in place of ``old``."""
-        self._names.append(change := _NameChange(path, source, old, self._writes.pop(path, [])))
+        if source in self._links.get(path, ()):  # rename(2) does nothing then.
+            return
+        twin = self._drop_name(path)
+        change = _NameChange(path, source, old, self._writes.pop(path, []), twin)
+        self._names.append(change)
         if source:
-            self._move_writes(source, path)
-        if old and old[2] is None:
+            self._move(source, path)
+        if old and old[2] is None and not twin:
             self._commit(len(self._names))
         self._grow(change.cost)
 
     def sync(self, path: str) -> None:
         """Make a file or directory durable."""
-        self._cost -= sum(write.cost for write in self._writes.pop(path, ()))
+        self._cost -= sum(write.cost for write in self._writes.pop(self._first_name(path), ()))
         for later, change in enumerate(reversed(self._names)):
             parents = (name.rpartition("/")[0] for name in (change.path, change.source) if name)
             if _is_below(path, change.path) or path == change.source != "" or path in parents:
@@ -135,7 +149,29 @@ class Journal:
             change = self._names.popleft()
             self._cost -= change.cost + sum(write.cost for write in change.old_writes)
 
-    def _move_writes(self, source: str, target: str) -> None:
+    def _first_name(self, path: str) -> str:
+        return self._links.get(path, [path])[0]
+
+    def _add_name(self, path: str, source: str) -> None:
+        names = self._links[path] = self._links.setdefault(source, [source])
+        names.append(path)
+
+    def _drop_name(self, path: str) -> str:
+        """Forget one name of a file. Return another, which has its writes, or "" if none."""
+        if (names := self._links.pop(path, None)) is None:
+            return ""
+        names.remove(path)
+        if path in self._writes:
+            self._writes[names[0]] = self._writes.pop(path)
+        if len(names) == 1:
+            del self._links[names[0]]
+        return names[0]
+
+    def _move(self, source: str, target: str) -> None:
+        for path in [path for path in self._links if _is_below(path, source)]:
+            moved = target + path.removeprefix(source)
+            names = self._links[moved] = self._links.pop(path)
+            names[names.index(path)] = moved
         for path in [path for path in self._writes if _is_below(path, source)]:
             self._writes[target + path.removeprefix(source)] = self._writes.pop(path)
 
@@ -143,11 +179,15 @@ class Journal:
         path = _inside(top, change.path)
         if change.source:
             path.rename(_inside(top, change.source))
-            self._move_writes(change.path, change.source)
+            self._move(change.path, change.source)
         elif change.old is None:
             (os.rmdir if stat.S_ISDIR(path.lstat().st_mode) else os.unlink)(path)
+            self._drop_name(change.path)
             self._writes.pop(change.path, None)
-        if change.old:
+        if change.old and change.twin:
+            os.link(_inside(top, change.twin), path, follow_symlinks=False)
+            self._add_name(change.path, change.twin)
+        elif change.old:
             _restore(path, *change.old)
             if change.old_writes:
                 self._writes[change.path] = change.old_writes

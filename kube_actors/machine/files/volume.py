@@ -50,7 +50,8 @@ class Volume:
     def journal(self, machine: str) -> Journal:
         """Return the journal for a machine's changes. Those of any other are written back first."""
         if machine != self._machine:
-            self._journal, self._machine = Journal(), machine
+            self._journal.sync_all()
+            self._machine = machine
         return self._journal
 
     def power_off(self, machine: str, random: Random | None) -> None:

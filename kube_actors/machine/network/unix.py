@@ -95,9 +95,10 @@ class UnixSocket(Socket):
         network = self.host.network
         if file and file not in network.socket_files:
             raise OutsideAddress(errno.ECONNREFUSED, f"{name} is not in the simulated world")
-        found: UnixSocket | None
         found = network.socket_files[file] if file else self.host.abstract_names.get(name)
-        if found is None or not network.fabric.share_kernel(self.host, found.host):
+        if not isinstance(found, UnixSocket) or not network.fabric.share_kernel(
+            self.host, found.host
+        ):
             raise os_error(errno.ECONNREFUSED)
         if found._kind != self._kind:
             raise os_error(errno.EPROTOTYPE if file else errno.ECONNREFUSED)

@@ -109,6 +109,19 @@ POWER_CUTS = {
     "write('g', 'n'); os.rename('g', 'f'); sync_directory()": {"f=", "f=n"},
     "write('g', 'n', sync=True); os.rename('g', 'f')": {"f=old g=n", "f=n"},
     "write('g', 'n', sync=True); os.rename('g', 'f'); sync_directory()": {"f=n"},
+    "write('t', 'n'); os.link('t', 'g'); os.remove('t'); sync_directory()": {
+        "f=old g=",
+        "f=old g=n",
+    },
+    "os.link('f', 'g'); sync_directory(); write('f', '1', 'a'); write('g', '2', 'a', True)": {
+        "f=old12 g=old12"
+    },
+    "os.link('f', 'g'); os.rename('g', 'h'); sync_directory(); d = os.open('f', os.O_WRONLY); "
+    "os.write(d, b'n'); os.remove('f'); os.write(d, b'e')": {
+        *(f"f={text} h={text}" for text in ("old", "nld", "ned")),
+        *(f"h={text}" for text in ("old", "nld", "ned")),
+    },
+    "os.posix_fallocate(os.open('f', os.O_WRONLY), 0, 4)": {"f=old", "f=old\0"},
     "os.remove('f')": {"f=old", ""},
     "os.truncate('f', 1)": {"f=old", "f=o"},
     "os.mkdir('d'); write('d/g', 'n', sync=True); os.rename('d', 'e')": {

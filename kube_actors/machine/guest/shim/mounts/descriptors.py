@@ -24,6 +24,7 @@ from .table import Place, file_type, table
 
 _OUTPUTS = ("/dev/stdout", "/dev/stderr", "/proc/1/fd/", "/proc/self/fd/")
 _fcntl = fcntl.fcntl
+_SYNCING = getattr(os, "RWF_SYNC", 0) | getattr(os, "RWF_DSYNC", 0)
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 
 
@@ -76,7 +77,10 @@ def _write(real: Any, descriptor: int, data: Any, *more: int) -> int:
         joined = faults.damaged(b"".join(parts), damage)
         data = [joined] if parts is data else joined
     action = partial(real, descriptor, data, *more)
-    return _writing(descriptor, more[0] if more else None, length, action)
+    written = _writing(descriptor, more[0] if more else None, length, action)
+    if len(more) > 1 and more[1] & _SYNCING and (place := _regular(descriptor)):
+        changes.report("sync", place)
+    return written
 
 
 def _read(real: Any, descriptor: int, size: int, *offset: int) -> Any:
@@ -94,6 +98,25 @@ def _copy_range(
 ) -> int:
     faults.check_data("write", dst, count)
     return _writing(dst, offset_dst, count, partial(real, src, dst, count, offset_src, offset_dst))
+
+
+def _splice(real: Any, src: int, dst: int, count: int, *more: Any, **named: Any) -> int:
+    faults.check_data("write", dst, count)
+    offset = more[1] if len(more) > 1 else named.get("offset_dst")
+    return _writing(dst, offset, count, partial(real, src, dst, count, *more, **named))
+
+
+def _fallocate(real: Any, fd: int, offset: int, length: int) -> Any:
+    faults.check_data("write", fd, length)
+    action, size = partial(real, fd, offset, length), posix.fstat(fd).st_size
+    place = _regular(fd)
+    return changes.resize(place, max(size, offset + length), action) if place else action()
+
+
+def _read_into(real: Any, descriptor: int, *more: Any) -> Any:
+    if kernel.file_faults and _regular(descriptor):
+        backend.note(f"os.{real.__name__} under a file fault", "the fault does not reach it")
+    return real(descriptor, *more)
 
 
 def _fsync(real: Any, fd: Any) -> None:
@@ -115,6 +138,9 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
     "read pread": _read,
     "sendfile": _sendfile,
     "copy_file_range": _copy_range,
+    "splice": _splice,
+    "posix_fallocate": _fallocate,
+    "readv preadv readinto": _read_into,
     "fsync fdatasync": _fsync,
     "sync": _sync,
 }

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from ..backend import backend
 from ..kernel import kernel
 from . import changes, faults
 from .table import Place, file_type, table
@@ -117,6 +118,8 @@ def _rename_or_link(real: Any, src: Any, dst: Any, **options: Any) -> None:
         action = partial(real, target(src, source, True), target(dst, place, True), **options)
         if not (source and place and (simulated(source) or simulated(place))) or source == place:
             action()
+            if source is None and place and place.mount.kind == "journaled":
+                backend.note("a link to an unnamed file", "a power cut loses nothing of it")
             return
         if not (source.rest and place.rest):
             raise _error(errno.EBUSY, src)
@@ -130,9 +133,7 @@ def _rename_or_link(real: Any, src: Any, dst: Any, **options: Any) -> None:
         error.filename, error.filename2 = os.fspath(src), os.fspath(dst)
         raise
     if real is posix.link:
-        # The host knows files by path, and so cannot follow unsynced data under two names.
-        changes.report("sync", source)
-        changes.report("create", place)
+        changes.report("link", place, source.rest)
     else:
         changes.report("rename", place, source.rest, old)
 

@@ -137,7 +137,10 @@ class Table:
         try:
             if isinstance(path, int):
                 name = self.shown(_path_of(path))
-                return self.locate(name) if name.startswith("/") else None
+                place = self.locate(name) if name.startswith("/") else None
+                if place and name.endswith(" (deleted)") and place.mount.kind == "journaled":
+                    return self._search(Place(place.mount, ""), posix.fstat(path).st_ino)
+                return place
             name = os.fsdecode(path)
             if not name or (name.startswith(self.libraries) and ".." not in name):
                 return None
@@ -147,6 +150,16 @@ class Table:
         except (TypeError, OSError):
             return None
         return self.locate(self.resolve(name, follow))
+
+    def _search(self, directory: Place, inode: int) -> Place | None:
+        """Find another hard link of a file that has lost the name under which it was opened."""
+        for entry in sorted(posix.scandir(self.real(directory)), key=lambda entry: entry.name):
+            place = Place(directory.mount, f"{directory.rest}/{entry.name}")
+            if entry.inode() == inode:
+                return place
+            if entry.is_dir(follow_symlinks=False) and (found := self._search(place, inode)):
+                return found
+        return None
 
 
 def _path_of(descriptor: int) -> str:
