@@ -208,12 +208,14 @@ async def test_libraries_that_cannot_run_are_named_at_their_first_use(host, tmp_
     libraries = {
         "zmq/__init__.py": "class Socket: bind = connect = print",
         "gevent/hub.py": "class Hub: switch = print",
+        "grpc/_channel.py": "class MultiCallable: __call__ = print",
         "hypercorn/run.py": "import os; os.fork()",
     }
     path = install(tmp_path, libraries)
     programs = {
         "import zmq; (s := zmq.Socket()).bind('inproc://a')\ns.connect('tcp://a:1')": "ZeroMQ.*2$",
         "import gevent.hub\ngevent.hub.Hub().switch()": "gevent.*main.py:2$",
+        "import grpc._channel as c; call = c.MultiCallable()\ncall()": "grpcio.*main.py:2$",
         "import hypercorn.run": "forks.*main.py:1.*--workers 0",
     }
     for number, (text, said) in enumerate(programs.items()):

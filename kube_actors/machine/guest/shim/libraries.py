@@ -40,6 +40,8 @@ def adapt(seed: str) -> None:
         "numpy.random": lambda module: module.seed(zlib.crc32(seed.encode())),
         "trio._core._run": lambda module: _seed_trio(module, seed),
         "gevent.hub": _reject_gevent,
+        "grpc._channel": _reject_grpc,
+        "grpc.aio._channel": _reject_grpc,
         "zmq": _reject_zmq,
     }
     for name, hook in hooks.items():
@@ -60,6 +62,18 @@ def _reject_gevent(module: Any) -> None:
     module.Hub.__init__ = lambda *_, **__: kernel.reject(
         "it starts gevent's event loop, which waits in C code,"
     )
+
+
+def _reject_grpc(module: Any) -> None:
+    """Its C code compares a deadline with the real clock, and gives up before it opens a socket."""
+
+    def call(*_: Any, **__: Any) -> None:
+        kernel.reject("it makes a call with grpcio, which cannot reach the simulated network,")
+
+    for name, kind in vars(module).items():
+        if name.endswith("MultiCallable"):
+            for method in vars(kind).keys() & {"__call__", "future", "with_call"}:
+                setattr(kind, method, call)
 
 
 def _reject_zmq(module: Any) -> None:
