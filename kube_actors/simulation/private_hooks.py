@@ -73,7 +73,6 @@ _ASYNCIO: Final[Hooks] = {
         "_close_self_pipe()",
         "_write_to_self()",
         "_process_events(event_list, ...)",
-        "_sock_sendfile_native(sock, file, offset, count)",
         "_make_subprocess_transport(protocol, args, shell, stdin, stdout, stderr, bufsize, ...)",
         "uses _selector",
     ),

@@ -80,14 +80,13 @@ class Channel:
 
     def close(self, *, wait: bool = False) -> None:
         """Kill the guest and its subprocesses; with ``wait``, its file locks are free after it."""
-        with ExitStack() as stack:
-            pids = [str(self._group)] if wait else []
-            while pids:
-                with suppress(AttributeError, OSError):  # Not Linux, or it has ended.
-                    pid = pids.pop()
-                    stack.callback(_await_exit, os.pidfd_open(int(pid)))
-                    pids += _first_child(pid)
-            self._signal(signal.SIGKILL)
+        pids = [str(self._group)] if wait else []
+        with suppress(OSError):
+            while pids and (child := _first_child(pids[-1])):
+                pids += child
+        self._signal(signal.SIGKILL)
+        for pid in pids:
+            _await_exit(pid)
         self._group = 0
         self._socket.close()
         self._output.close()
@@ -124,11 +123,14 @@ class Channel:
                 os.killpg(self._group, number)
 
 
-def _await_exit(pidfd: int) -> None:
-    poll = select.poll()
-    poll.register(pidfd, select.POLLIN)
-    poll.poll(BLOCKED_S * 1000)
-    os.close(pidfd)
+def _await_exit(pid: str) -> None:
+    """Wait until a process has closed its files: it is gone, or a zombie with no other thread."""
+    with suppress(OSError):
+        for _ in range(int(BLOCKED_S * 1000)):
+            fields = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()
+            if (fields[0], fields[17]) == ("Z", "1"):
+                return
+            select.poll().poll(1)
 
 
 def _cpu_ticks(pid: int) -> int | None:
