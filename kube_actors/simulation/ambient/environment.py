@@ -10,7 +10,7 @@ from typing import Any, Final, TypeVar, cast
 import anyio
 import trio
 
-from kube_actors.machine.guest.shim.scheduling import THREAD_FUNCTIONS
+from kube_actors.machine.guest.shim.scheduling import THREAD_FUNCTIONS, lock_methods
 from kube_actors.simulation import determinism
 from kube_actors.simulation.ambient import (
     clock_patches,
@@ -21,7 +21,13 @@ from kube_actors.simulation.ambient import (
     sockets,
     thread_pools,
 )
-from kube_actors.simulation.ambient.interception import RUNS, Function, Interceptions
+from kube_actors.simulation.ambient.interception import (
+    RUNS,
+    SIMULATOR,
+    Function,
+    Interceptions,
+    dispatcher,
+)
 from kube_actors.simulation.ambient.state import Run
 from kube_actors.simulation.ambient.trace import Trace
 from kube_actors.simulation.determinism import Livelock, Nondeterminism, ShuffledLoop
@@ -84,6 +90,14 @@ class _TrioSteps(trio.abc.Instrument):
         self._trace.step(task.coro)
 
 
+def _install_threads(patches: Interceptions) -> None:
+    for method in lock_methods(lambda simulated, real: dispatcher(simulated, SIMULATOR, real)):
+        patches.replace(*method)
+    for function in THREAD_FUNCTIONS:
+        patches.intercept(*function)
+    patches.intercept(threading, "excepthook", _excepthook, ())
+
+
 def _excepthook(run: Run, real: Function, failure: Any) -> None:
     if isinstance(failure.exc_value, Nondeterminism | Livelock):
         run.abort(failure.exc_value)
@@ -141,9 +155,7 @@ class Ambient:
         with Interceptions() as patches:
             clock_patches.install(patches, search_heap=not self._hosting)
             entropy.install(patches, self._seed)
-            for owner, name, simulated in THREAD_FUNCTIONS:
-                patches.intercept(owner, name, simulated)
-            patches.intercept(threading, "excepthook", _excepthook, ())
+            _install_threads(patches)
             for module in (thread_pools, isolation, sockets, polling, loops):
                 module.install(patches)
             self._observe_loop(patches, backend)

@@ -132,7 +132,7 @@ def _is_called_by(frame: FrameType | None, callers: _Callers) -> bool:
         module = frame.f_globals.get("__name__") or ""
         if is_caller := callers[module]:
             return True
-        is_dispatcher = frame.f_code.co_name == "dispatch" and module.startswith(_PACKAGE)
+        is_dispatcher = frame.f_code.co_name == "dispatch" and module.startswith((_PACKAGE, _SHIM))
         if is_caller is not None and not is_dispatcher:
             return False
         frame = frame.f_back

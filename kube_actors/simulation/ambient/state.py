@@ -109,7 +109,7 @@ class Run:
         """Return the body of a new thread of the run."""
         if not self.has_threads:
             self.refuse("it called Thread.start", "run it as a process")
-        bootstrap = with_current_program(thread._bootstrap)
+        bootstrap = with_current_program(thread._bootstrap_inner)
         # A thread that never ends must not keep the interpreter from exiting.
         thread._daemonic = True
 

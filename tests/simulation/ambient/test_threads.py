@@ -2,6 +2,7 @@
 
 import asyncio
 import queue
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -101,3 +102,14 @@ def test_call_from_a_thread_started_before_the_run_is_rejected() -> None:
 
     with pytest.raises(Nondeterminism, match="started before the simulated run"):
         kube_actors.run(main, virtual_time=True)
+
+
+def test_a_debugger_finds_a_thread_in_its_outermost_frame(run: Any) -> None:
+    def first_self() -> tuple[object, object]:
+        frame = sys._getframe()
+        while frame.f_back:
+            frame = frame.f_back
+        return frame.f_locals["self"], threading.current_thread()
+
+    found, thread = run(run_sync, first_self)
+    assert found is thread

@@ -15,7 +15,7 @@ from typing import Any
 from .builtin_types import replace_methods
 from .clocks import Builtin
 from .kernel import kernel
-from .scheduling import CLOCK_FUNCTIONS, DATE_METHODS, THREAD_FUNCTIONS, Process
+from .scheduling import CLOCK_FUNCTIONS, DATE_METHODS, THREAD_FUNCTIONS, Process, lock_methods
 
 _process: Process = kernel
 
@@ -33,6 +33,8 @@ def _bound(simulated: Any, real: Any) -> Any:
 
 
 def _install_threads() -> None:
+    for kind, name, method in lock_methods(_bound):
+        replace_methods(kind, **{name: method})
     for owner, name, simulated in THREAD_FUNCTIONS:
         function = _bound(simulated, getattr(owner, name))
         try:

@@ -160,7 +160,7 @@ class Kernel(Scheduler):
 
     def adopt(self, thread: Any, _: ScheduledThread) -> Callable[[], None]:
         """Return the body of a new thread."""
-        bootstrap = thread._bootstrap
+        bootstrap = thread._bootstrap_inner
 
         def body() -> None:
             self._report_thread()

@@ -34,7 +34,7 @@ class Process(Protocol):
         """Report a deadlock."""
 
     def adopt(self, thread: Any, scheduled: ScheduledThread, /) -> Callable[[], None]:
-        """Return what a new ``threading.Thread`` runs in place of its ``_bootstrap``."""
+        """Return what a new ``threading.Thread`` runs in place of its ``_bootstrap_inner``."""
 
     def unscheduled(self, function: Callable[..., Any], /, *args: Any) -> Any:
         """Call a function that is about a thread which the scheduler does not know."""

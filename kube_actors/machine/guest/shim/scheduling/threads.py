@@ -10,6 +10,7 @@ import _thread
 import queue
 import sys
 import threading
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
@@ -41,9 +42,24 @@ def _acquire(
     return True
 
 
-def _entering(acquire: Any) -> Any:
-    """Return ``__enter__``, whose real version takes no arguments in recent Pythons."""
-    return lambda process, _, lock: acquire(lock, False) or _acquire(process, acquire, lock)
+def lock_methods(bind: Callable[[Any, Any], Any]) -> Iterator[tuple[type, str, Any]]:
+    """Yield the type, name and replacement of each method that takes a lock.
+
+    A free lock is taken at once. Otherwise the method calls ``bind(simulated, real)``.
+    """
+
+    def method(real: Any) -> Any:
+        contended = bind(_acquire, real)
+
+        def dispatch(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
+            return (timeout == -1 and real(lock, False)) or contended(lock, blocking, timeout)
+
+        return dispatch
+
+    for kind in (_thread.LockType, _thread.RLock):
+        acquire = method(kind.acquire)
+        yield kind, "acquire", acquire
+        yield kind, "__enter__", acquire
 
 
 def _reacquire(process: Process, real: Any, lock: Any, state: Any) -> None:
@@ -66,17 +82,18 @@ def _start(process: Process, real: Any, thread: Any) -> None:
     body = process.adopt(thread, scheduled)
 
     def bootstrap() -> None:
-        del thread._bootstrap
+        del thread._bootstrap_inner
         body()
 
     thread._scheduled_thread = scheduled
-    thread._bootstrap = partial(scheduler.run_thread, scheduled, bootstrap)
+    # Debuggers find a new thread's object through its first function, which must stay as it is.
+    thread._bootstrap_inner = partial(scheduler.run_thread, scheduled, bootstrap)
     scheduler.threads.append(scheduled)
     try:
         real(thread)
     except RuntimeError:
         scheduler.threads.remove(scheduled)
-        del thread._bootstrap, thread._scheduled_thread
+        del thread._bootstrap_inner, thread._scheduled_thread
         raise
 
 
@@ -102,10 +119,6 @@ def _join(process: Process, real: Any, thread: Any, timeout: float | None = None
 
 
 THREAD_FUNCTIONS: list[tuple[Any, str, Any]] = [
-    (_thread.LockType, "acquire", _acquire),
-    (_thread.LockType, "__enter__", _entering(_thread.LockType.acquire)),
-    (_thread.RLock, "acquire", _acquire),
-    (_thread.RLock, "__enter__", _entering(_thread.RLock.acquire)),
     (_thread.RLock, "_acquire_restore", _reacquire),
     (_thread, "start_new_thread", _start_new_thread),
     (queue.SimpleQueue, "get", _get),
