@@ -64,6 +64,27 @@ def interrupt():
 threading.Thread(target=interrupt, daemon=True).start()
 main()
 """
+ORDINARY_CODE = """
+import sys, anyio, kube_actors
+from time import monotonic, sleep
+
+async def echo(stream):
+    async with stream:
+        await anyio.to_thread.run_sync(sleep, 60)
+        await stream.send(await stream.receive())
+
+async def main():
+    listener = await anyio.create_tcp_listener(local_host="127.0.0.1", local_port=80)
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(listener.serve, echo)
+        with anyio.fail_after(99):
+            async with await anyio.connect_tcp("127.0.0.1", 80) as stream:
+                await stream.send(b"hello")
+                print(await stream.receive(), round(monotonic()))
+        tasks.cancel_scope.cancel()
+
+kube_actors.run(main, virtual_time=True, backend=sys.argv[1])
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -170,6 +191,11 @@ def test_simulation_writes_its_report() -> None:
 def test_a_cluster_runs_on_virtual_time() -> None:
     cli("examples gang_scheduler")
     assert "3 created, 3 bound" in python("examples/gang_scheduler.py")
+
+
+@pytest.mark.parametrize("backend", ["asyncio", "trio"] if IS_LINUX else ["asyncio"])
+def test_threads_clocks_and_sockets_follow_virtual_time(backend: str) -> None:
+    assert python("-c", ORDINARY_CODE, backend).strip() == "b'hello' 60"
 
 
 def test_an_operator_is_tested_or_the_platform_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
