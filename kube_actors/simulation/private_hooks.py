@@ -71,6 +71,7 @@ _ASYNCIO: Final[Hooks] = {
         "_remove_writer(fd)",
         "_make_self_pipe()",
         "_close_self_pipe()",
+        "_read_from_self(...)",
         "_write_to_self()",
         "_process_events(event_list, ...)",
         "_make_subprocess_transport(protocol, args, shell, stdin, stdout, stderr, bufsize, ...)",

@@ -156,8 +156,13 @@ class Ambient:
             clock_patches.install(patches, search_heap=not self._hosting)
             entropy.install(patches, self._seed)
             _install_threads(patches)
-            for module in (thread_pools, isolation, sockets, polling, loops):
+            for module in (thread_pools, isolation, sockets, polling):
                 module.install(patches)
+            if backend == "trio":
+                thread_pools.install_for_trio(patches)
+                polling.install_for_trio(patches)
+            else:
+                loops.install(patches)
             self._observe_loop(patches, backend)
             RUNS[threading.get_ident()] = run
             patches.callback(RUNS.pop, threading.get_ident())

@@ -108,12 +108,16 @@ def _trio_call(
 
 
 def install(patches: Interceptions) -> None:
-    """Intercept the waits for sockets, other than asyncio's."""
+    """Intercept the waits for sockets, other than the event loop's."""
     patches.intercept(select, "select", with_backend(net.select))
     patches.intercept(select, "poll", with_backend(net.Poll))
     patches.intercept(select, "epoll", with_backend(net.Epoll))
     if selectors.DefaultSelector.__name__ != "SelectSelector":
         patches.intercept(selectors.DefaultSelector, "__init__", _new_selector)
+
+
+def install_for_trio(patches: Interceptions) -> None:
+    """Intercept trio's waits for sockets."""
     patches.intercept(trio._socket._SocketType, "_nonblocking_helper", _trio_call, ())
     manager = vars(trio._core._run)["TheIOManager"]
     patches.intercept(manager, "wait_readable", partial(_trio_wait, READABLE), ())

@@ -143,7 +143,7 @@ def _start_tls(run: Run, _: Function, context: Any, sock: Any, *args: Any, **kwa
 def _guard_real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
     caller = sys._getframe(3)
     is_wake_up = caller.f_code.co_name in _WAKE_UP_CALLS
-    if is_wake_up or module_of(caller).startswith(("trio._core.", "logging")):
+    if is_wake_up or f"{module_of(caller)}.".startswith(("trio._core.", "logging.")):
         return real(*args, **kwargs)
     if not real.__name__.startswith(("send", "recv")):
         run.refuse("it uses a real socket", "create clients and servers inside the run")

@@ -73,5 +73,9 @@ def stop(run: Run) -> None:
 def install(patches: Interceptions) -> None:
     """Intercept the calls that give work to a pool."""
     patches.intercept(ThreadPoolExecutor, "submit", _submit)
-    patches.intercept(trio._threads, "start_thread_soon", _start_for_trio, ())
     patches.intercept(anyio.to_thread, "run_sync", _run_sync, ())
+
+
+def install_for_trio(patches: Interceptions) -> None:
+    """Intercept trio's pool."""
+    patches.intercept(trio._threads, "start_thread_soon", _start_for_trio, ())

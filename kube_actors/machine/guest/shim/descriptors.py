@@ -12,7 +12,7 @@ from typing import Any
 
 from . import net
 from .backend import backend
-from .clocks import Builtin
+from .builtin_types import Builtin
 
 
 def _read(descriptor: int, size: int) -> bytes:

@@ -7,7 +7,7 @@ import random
 import uuid
 from typing import Any
 
-from .clocks import Builtin
+from .builtin_types import Builtin
 from .origins import importing_library
 
 _entropy, _import_entropy = random.Random(0), random.Random(0)

@@ -12,8 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from .builtin_types import replace_methods
-from .clocks import Builtin
+from .builtin_types import Builtin, replace_methods
 from .kernel import kernel
 from .scheduling import CLOCK_FUNCTIONS, DATE_METHODS, THREAD_FUNCTIONS, Process, lock_methods
 

@@ -9,7 +9,7 @@ import sys
 from multiprocessing.process import BaseProcess
 from typing import Any
 
-from .clocks import Builtin
+from .builtin_types import Builtin
 from .kernel import kernel, real_exit
 from .origins import importing_library, location
 

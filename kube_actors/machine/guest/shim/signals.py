@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Any
 
-from .clocks import Builtin
+from .builtin_types import Builtin
 from .kernel import kernel
 
 _real_kill = os.kill

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from .backend import backend, real_socket, simulate
-from .clocks import Builtin
+from .builtin_types import Builtin
 from .kernel import kernel
 from .net import LOOKUPS, METHODS, Socket, is_simulated, makefile
 

@@ -6,7 +6,7 @@ import importlib
 from functools import partial
 from typing import Any
 
-from ..clocks import Builtin
+from ..builtin_types import Builtin
 from ..file_locks import LOCK_FUNCTIONS, LockRequest
 from ..kernel import kernel
 from ..origins import importing_library

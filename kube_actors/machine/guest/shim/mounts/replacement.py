@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ..clocks import Builtin
+from ..builtin_types import Builtin
 from ..isolation import skip_syncs
 from ..kernel import kernel
 from ..origins import SHIM, STDLIB
