@@ -193,9 +193,11 @@ class Descriptors:
 
     def _read(self, name: str, known: _Socket, now_ns: int) -> bool:
         """Return False if the socket has been closed."""
-        before = known.standing()
         try:
             with closing(self._open(name, known)) as opened:
+                if known.connection and known.connection.is_at_rest(opened):
+                    return True
+                before = known.standing()
                 if known.connection:
                     self._read_internet(known, opened, now_ns)
                 elif opened.family == socket.AF_UNIX:

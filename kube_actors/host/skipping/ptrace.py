@@ -3,6 +3,9 @@
 import ctypes
 import os
 import signal
+import struct
+from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import Final
 
 CONT, _GETREGS, _SETREGS, SYSCALL = 7, 12, 13, 24
@@ -16,7 +19,8 @@ SYSCALL_STOP: Final = signal.SIGTRAP | 0x80
 ALL_CHILDREN: Final = 0x40000000
 RAX, ORIG_RAX, _RIP, RSP = 10, 15, 16, 19
 _ARGUMENTS: Final = (14, 13, 12, 7, 9, 8)
-_UNSIGNED: Final = (1 << 64) - 1
+_UNSIGNED: Final = struct.Struct("27Q")
+_pick_arguments: Final[Callable[[Sequence[int]], tuple[int, ...]]] = itemgetter(*_ARGUMENTS, RSP)
 
 libc: Final = ctypes.CDLL(None, use_errno=True)
 _ptrace: Final = libc.ptrace
@@ -57,7 +61,7 @@ class Registers:
     @property
     def arguments(self) -> tuple[int, ...]:
         """The six arguments of the system call and the stack pointer, as /proc shows them."""
-        return tuple(self.words[index] & _UNSIGNED for index in (*_ARGUMENTS, RSP))
+        return _pick_arguments(_UNSIGNED.unpack(self.words))
 
     def set_arguments(self, *values: int) -> None:
         """Replace the first arguments of the system call."""

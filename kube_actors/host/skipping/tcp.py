@@ -22,6 +22,10 @@ _CONNECT_NS, _TRANSMIT_NS = 127 * SECOND, 925 * SECOND
 """When Linux gives up by default, from ``tcp_syn_retries`` and ``tcp_retries2``."""
 
 
+def _read_info(connection: socket.SocketType) -> tuple[int, ...]:
+    return _INFO.unpack(connection.getsockopt(_TCP, _INFO_OPTION, _INFO.size))
+
+
 class Info(NamedTuple):
     """The fields of ``TCP_INFO`` that show whether a connection makes progress."""
 
@@ -40,7 +44,7 @@ class Info(NamedTuple):
     @classmethod
     def of(cls, connection: socket.SocketType) -> "Info":
         """Read it from the kernel."""
-        return cls(*_INFO.unpack(connection.getsockopt(_TCP, _INFO_OPTION, _INFO.size)))
+        return cls._make(_read_info(connection))
 
     @property
     def may_send(self) -> bool:
@@ -80,6 +84,11 @@ class Connection:
         self._retry_ns = self._probe_ns = NEVER
         self._sent_before = self._arrived_ns = 0
         self._replaced: dict[int, int] = {}
+
+    def is_at_rest(self, connection: socket.SocketType) -> bool:
+        """Check cheaply that ``update`` has nothing to do: no timer is due, and no packet moved."""
+        is_waiting = self.holds or self.due_ns != NEVER
+        return not is_waiting and _read_info(connection) == self.info
 
     def links_changed(self, connection: socket.SocketType, now_ns: int) -> None:
         """Expect a retransmission or a keepalive probe: it may be the one that gets through."""

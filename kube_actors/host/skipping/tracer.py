@@ -23,10 +23,14 @@ from kube_actors.host.skipping.tree import Tree
 from kube_actors.host.skipping.vdso import can_shift_now
 from kube_actors.host.skipping.waits import WORKS
 
-_PAUSE_MIN_NS, _PAUSE_MAX_NS = 80_000, 2_000_000
+_PAUSE_MIN_NS, _PAUSE_MAX_NS = 120_000, 2_000_000
+"""While threads work, the pause between looks is a third of the time that they have worked.
+
+Looking more often slows them down where two processors share a core.
+"""
 _READ_ALL_NS: Final = 8_000_000
 """While threads work, all are read this often. A wait may end that much later than it should."""
-_SLACK_SHARE, _SLACK_MAX_NS = 0.2, 50_000_000
+_SLACK_SHARE, _SLACK_MAX_NS = 0.25, 50_000_000
 """How much later a wait may end, so that one jump serves several."""
 _ORPHANS_NS: Final = 3 * SECOND
 """The time in which helpers may clean up after the root has been killed."""
@@ -63,7 +67,7 @@ class Tracer:
             now_ns = time.monotonic_ns()
             self._held_ns[hold] += now_ns - before_ns
             before_ns, moved_ns = now_ns, moved_ns if hold else now_ns
-            pause_ns = min(max((now_ns - moved_ns) // 8, _PAUSE_MIN_NS), _PAUSE_MAX_NS)
+            pause_ns = min(max((now_ns - moved_ns) // 3, _PAUSE_MIN_NS), _PAUSE_MAX_NS)
             woken = signal.sigtimedwait(_WAKERS, pause_ns / SECOND)
             waker = woken.si_signo if woken else None
 
@@ -145,13 +149,12 @@ class Tracer:
                 if not thread.still_sleeps():
                     self._working = [thread]
                     return False
-            is_same = all(
-                time.clock_gettime_ns(process.cpu_clock) == process.cpu_ns
-                for process in tree.processes.values()
-            )
+            for process in tree.processes.values():
+                if time.clock_gettime_ns(process.cpu_clock) != process.cpu_ns:
+                    return False
         except OSError:
             return False
-        return is_same and not tree.handle_events() and not self._serve()
+        return not tree.handle_events() and not self._serve()
 
     def _jump(self, timed: list[Thread]) -> str:
         tree, waits = self._tree, [thread.wait for thread in timed]
