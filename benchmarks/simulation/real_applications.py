@@ -8,9 +8,9 @@ With --all-services, PostgreSQL and Redis each get a connection a second too, as
 run. That run is made once in real time, in a second process, and N times on skipped time. Speed is
 cluster seconds per real second, from the kill to the end of the run, and for the whole run with
 its start. Then it runs for H hours without a fault, an hour at a time, and each failed request or
-probe, restart and election is counted. It exits with 1 if there is one. Every fourth hour sends
-each Service a request a second. The others send one every ten seconds, which leaves longer waits
-to skip.
+probe, restart and election is counted. It exits with 1 if there is one. Every tenth hour sends
+each Service a request a second, and writes every renewal of a Lease. The others send one every ten
+seconds, which leaves longer waits to skip.
 """
 
 import argparse
@@ -111,7 +111,9 @@ class QuietHour(ChaosRun):
             found["restarts"] += sum(c["restartCount"] for c in pod["status"]["containerStatuses"])
             log = await client.logs(pod["metadata"]["namespace"], pod["metadata"]["name"])
             found["restarts"] += log.count("WORKER TIMEOUT")
-        for lease in await client.items("leases", namespace="kube-system"):
+        if self._plan.rate == 1:  # Once a client has read the Leases, every renewal is written.
+            await client.items("leases", namespace="kube-system")
+        for lease in self._mirror.objects()["leases"]:
             found["elections"] += lease["spec"].get("leaseTransitions", 0)
         members: dict[str, Any] = (await self.cluster.status())["store"]["members"]
         found["elections"] += max(member["term"] for member in members.values())
@@ -119,7 +121,7 @@ class QuietHour(ChaosRun):
 
 
 def run_quietly(seed: int) -> Counter[str]:
-    rate = 0.1 if seed % 4 else 1.0
+    rate = 0.1 if seed % 10 else 1.0
     run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule(), rate=rate), seed)
     began_s = time.monotonic()
     result = run.execute()

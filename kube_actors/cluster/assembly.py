@@ -184,7 +184,7 @@ class Assembly(Lifecycle):
                     timeout_s=self._ready_timeout_s,
                     engine=self._engine is not None,
                 )
-                tasks.start_soon(self.health.run, lazy.is_active if lazy else bool)
+                tasks.start_soon(self.health.run, lazy.is_active_for_masters if lazy else bool)
                 self.wiring.start(tasks, root, self.client, self.faults)
                 async with self._across_restarts():
                     yield

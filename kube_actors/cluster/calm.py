@@ -1,6 +1,7 @@
 """Decides when a cluster is so calm that its Lease renewals need not be written."""
 
 import math
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -17,26 +18,33 @@ SETTLE_S: Final = 60.0
 _PARTS: Final = ("store", "apiserver", "controllers", "scheduler")
 
 
-class Calm:
-    """Follows a cluster's faults and links, for its ``leases``. ``actor`` is the embedder's."""
+class _Undisturbed:
+    """Tells if some actors have had reliable links, and no fault that ``concerns`` them, lately."""
 
-    def __init__(self, config: ClusterConfig, faults: Faults, actor: Actor) -> None:
-        masters = range(1, config.masters + 1)
-        self._addresses = [Address(f"{part}/{number}") for part in _PARTS for number in masters]
-        self._addresses += [Address(f"kubelet/{spec.name}") for spec in config.nodes]
-        apiservers = [Address(f"apiserver/{number}") for number in masters]
-        self._client = Client(
-            actor, apiservers, user="system:apiserver", groups=("system:masters",)
-        )
+    def __init__(
+        self,
+        addresses: Sequence[Address],
+        concerns: Callable[[FaultHandle], bool],
+        faults: Faults,
+        actor: Actor,
+    ) -> None:
+        self._addresses, self._concerns = addresses, concerns
         self._faults, self._links = faults, actor.runtime.links
         self._is_watching = self._was_disturbed = False
         self._from_s = -math.inf
-        self.leases = LazyLeases(self._is_calm, self._write)
         faults.listeners.append(self._fault_changed)
 
+    def __call__(self) -> bool:
+        if any(map(self._concerns, self._faults.active)):
+            return False
+        if not self._is_watching:
+            self._is_watching = self._links.watch(self._addresses, self._link_failed)
+            self._postpone(SETTLE_S if self._was_disturbed else 0)
+        return self._is_watching and anyio.current_time() >= self._from_s
+
     def _fault_changed(self, handle: FaultHandle) -> None:
-        # A clock may stay wrong after its fault.
-        self._postpone(math.inf if handle.fault.spec.group == "clock" else SETTLE_S)
+        if self._concerns(handle):  # A clock may stay wrong after its fault.
+            self._postpone(math.inf if handle.fault.spec.group == "clock" else SETTLE_S)
 
     def _link_failed(self) -> None:
         self._is_watching, self._was_disturbed = False, True
@@ -44,13 +52,23 @@ class Calm:
     def _postpone(self, delay_s: float) -> None:
         self._from_s = max(self._from_s, anyio.current_time() + delay_s)
 
-    def _is_calm(self) -> bool:
-        if self._faults.active:
-            return False
-        if not self._is_watching:
-            self._is_watching = self._links.watch(self._addresses, self._link_failed)
-            self._postpone(SETTLE_S if self._was_disturbed else 0)
-        return self._is_watching and anyio.current_time() >= self._from_s
+
+class Calm:
+    """Follows a cluster's faults and links, for its ``leases``. ``actor`` is the embedder's."""
+
+    def __init__(self, config: ClusterConfig, faults: Faults, actor: Actor) -> None:
+        numbers = range(1, config.masters + 1)
+        masters = [Address(f"{part}/{number}") for part in _PARTS for number in numbers]
+        kubelets = [Address(f"kubelet/{spec.name}") for spec in config.nodes]
+        apiservers = [Address(f"apiserver/{number}") for number in numbers]
+        self._client = Client(
+            actor, apiservers, user="system:apiserver", groups=("system:masters",)
+        )
+        self.leases = LazyLeases(
+            _Undisturbed(masters + kubelets, lambda handle: True, faults, actor),
+            self._write,
+            _Undisturbed(masters, lambda handle: not handle.spares_masters, faults, actor),
+        )
 
     async def _write(self, key: tuple[str, str], renewal: Renewal) -> None:
         patch = {

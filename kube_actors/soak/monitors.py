@@ -14,7 +14,6 @@ from kube_actors.soak.result import Holdup, Result
 
 _PERIOD_S: Final = 1.0
 _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chaos-run"}}
-_APPLICATION_TARGETS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 
 
 async def write_canary(run: ClusterRun[Result], result: Result, *, skip_idle: bool) -> None:
@@ -32,8 +31,7 @@ async def write_canary(run: ClusterRun[Result], result: Result, *, skip_idle: bo
             # On skipped time, stay in step with the load, so that one jump serves both.
             late_s = (anyio.current_time() - first_s) % _PERIOD_S * skip_idle
             await anyio.sleep(_PERIOD_S - late_s)
-            hit = (name for found in run.injections.values() for name in found.handle.targets)
-            if not all(name.startswith(_APPLICATION_TARGETS) for name in hit):
+            if not all(found.handle.spares_masters for found in run.injections.values()):
                 break
 
 

@@ -118,7 +118,8 @@ class ChaosRun(ClusterRun[Result]):
         plan = self._plan
         arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
         arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
-        arguments["timings"] = evolve(arguments["timings"], lazy_leases=not plan.real_time)
+        is_fast = plan.skip_idle or not plan.real_time
+        arguments["timings"] = evolve(arguments["timings"], lazy_leases=is_fast)
         if self._placement:
             plugins = arguments.get("scheduler_plugins", ())
             arguments["scheduler_plugins"] = [*plugins, self._placement.plugin]

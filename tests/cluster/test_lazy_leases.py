@@ -47,6 +47,15 @@ async def failover(cluster: Cluster, part: str = "controllers") -> list[float]:
     return [seconds(spec["acquireTime"])]
 
 
+async def failover_with_a_node_down(cluster: Cluster) -> list[float]:
+    cluster.faults.kill("node/node-1")
+    before = await cluster.store.current_revision()
+    await anyio.sleep(25)
+    writes = await cluster.store.current_revision() - before
+    assert (writes < 10) == cluster.config.timings.lazy_leases
+    return await failover(cluster)
+
+
 async def reading(cluster: Cluster) -> list[float]:
     times = []
     for lease in (LEADER, ("node-1", "kube-node-lease"), LEADER):
@@ -69,6 +78,7 @@ STORIES = {
     "failover": failover,
     "master": partial(failover, part="master"),
     "reading": reading,
+    "node-down": failover_with_a_node_down,
 }
 
 
@@ -103,6 +113,7 @@ def assert_same_times(story: Any, seed: int) -> None:
         (("list", "", "componentstatuses", "", ""), True),
         (("create", "admissionregistration.k8s.io", "validatingadmissionpolicies", "", ""), True),
         (("delete", "rbac.authorization.k8s.io", "clusterroles", "", "system:node"), True),
+        (("patch", "rbac.authorization.k8s.io", "clusterroles", "", "system:coredns"), False),
         (("create", "", "pods", "default", ""), False),
     ],
 )

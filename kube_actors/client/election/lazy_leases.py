@@ -19,9 +19,12 @@ LeaseKey = tuple[str, str]
 
 _READS: Final = ("get", "list", "watch")
 _COMPONENTS: Final = ("system:kube-", "system:node:", "system:apiserver")
+_ROLES: Final = ("system:kube-", "system:node", "system:controller:", "system::")
+"""The prefixes of the roles and bindings by which components renew and read their Leases."""
 _GATES: Final = ("admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io")
 """The API groups whose objects can reject or delay a renewal."""
 _WRITE_S: Final = 1.0
+_NODE_LEASES: Final = "kube-node-lease"
 
 
 @define
@@ -55,10 +58,10 @@ def could_tell(verb: str, group: str, resource: str, namespace: str, name: str) 
     if resource == "leases":
         if namespace == "kube-system" and (name or verb == "create"):
             return name.startswith("kube-")
-        return namespace in ("", "kube-system", "kube-node-lease")
+        return namespace in ("", "kube-system", _NODE_LEASES)
     if verb in _READS:
         return resource == "componentstatuses"
-    return group in _GATES or (group == "rbac.authorization.k8s.io" and name.startswith("system:"))
+    return group in _GATES or (group == "rbac.authorization.k8s.io" and name.startswith(_ROLES))
 
 
 class LazyLeases:
@@ -67,25 +70,33 @@ class LazyLeases:
     Args:
         is_calm: Says whether every request succeeds, and every watch sees it, at once.
         write: Writes a renewal after all, with its own time.
+        are_masters_calm: Like ``is_calm``, its default, for the requests among masters alone.
     """
 
     def __init__(
         self,
         is_calm: Callable[[], bool],
         write: Callable[[LeaseKey, Renewal], Coroutine[None, None, None]],
+        are_masters_calm: Callable[[], bool] | None = None,
     ) -> None:
         self.renewals: dict[LeaseKey, Renewal] = {}
         self._is_calm, self._write = is_calm, write
+        self._are_masters_calm = are_masters_calm or is_calm
         self._node_written_s = -math.inf
         self._written: anyio.Event | None = None
 
     def is_active(self) -> bool:
-        """Check whether renewals may go unwritten now."""
+        """Check whether all renewals may go unwritten now."""
         return self._written is None and self._is_calm()
+
+    def is_active_for_masters(self) -> bool:
+        """Check whether the renewals of leader elections may go unwritten now."""
+        return self._written is None and self._are_masters_calm()
 
     def renew(self, key: LeaseKey, version: str, clock: Clock) -> bool:
         """Note a renewal; return False if the holder must write it instead."""
-        if is_active := self.is_active():
+        is_active = self.is_active() if key[0] == _NODE_LEASES else self.is_active_for_masters()
+        if is_active:
             self.renewals[key] = Renewal(
                 version, clock.now(), clock.micro_timestamp(), clock.monotonic()
             )

@@ -165,7 +165,8 @@ class LeaderElector:
         if self._leading:
             version = lease["metadata"]["resourceVersion"]
             return lazy.renew((self._namespace, self._name), version, self._clock)
-        if not ((renewal := self._unwritten(lease)) and renewal.is_latest and lazy.is_active()):
+        renewal = self._unwritten(lease)
+        if not (renewal and renewal.is_latest and lazy.is_active_for_masters()):
             return False
         self._observe(lease)
         return self._observed.held_by_other(self.identity, self._clock.steady())

@@ -9,6 +9,7 @@ from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.debug import FaultHit
 from kube_actors.faults import Fault
 
+_OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 _UNITS: Final = {
     "network": "messages",
     "disk": "operations",
@@ -82,6 +83,12 @@ class FaultHandle:
     def unit(self) -> str:
         """What ``affected`` counts, as a plural noun such as "messages"."""
         return _UNITS.get(self.fault.name) or _UNITS.get(self.fault.spec.group, "targets")
+
+    @property
+    def spares_masters(self) -> bool:
+        """True if all that it has hit are nodes, pods or workloads."""
+        is_api_fault = self.fault.spec.group == "api"
+        return not is_api_fault and all(name.startswith(_OUTSIDE_MASTERS) for name in self.targets)
 
     def __enter__(self) -> Self:
         return self
