@@ -1,7 +1,7 @@
 """Follows the log of every container, so that a report also has those of pods that are gone."""
 
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import aclosing, suppress
 from operator import itemgetter
 from typing import Final
@@ -12,6 +12,7 @@ from anyio.abc import TaskGroup
 from kube_actors.api import Object
 from kube_actors.cluster.faults import Machine
 from kube_actors.node.runtimes import ContainerRuntime, LogQuery, RuntimeRefused
+from kube_actors.serialization import printable
 
 _LINES_MAX: Final = 100
 _CHARACTERS_MAX: Final = 500
@@ -43,6 +44,13 @@ class PodLogs:
                 async for chunk in chunks:
                     lines, now_s = chunk.decode(errors="replace").splitlines(), anyio.current_time()
                     log.extend((now_s, name, line[:_CHARACTERS_MAX]) for line in lines)
+
+    def last_line(self, pods: Collection[str]) -> str:
+        """Quote the last line that one of these pods has logged, or return ""."""
+        for _, name, text in reversed(self.lines(0)):
+            if text.strip() and name.partition("/")[0] in pods:
+                return f"{name} last logged: {printable(text.strip())}"
+        return ""
 
     def lines(self, origin_s: float) -> list[tuple[float, str, str]]:
         """Return (time, container, line) in order, with times since the loop's ``origin_s``."""

@@ -232,8 +232,16 @@ class ChaosRun(ClusterRun[Result]):
         try:
             await self._writer.begin(min(_FIRST_WRITE_S, self._plan.recover_s))
         except Unchecked as error:
-            self._violate("unchecked-writes", str(error), target.service_name)
+            self._violate_unchecked(error, target.service_name)
             await anyio.sleep_forever()
+
+    def _violate_unchecked(self, error: Unchecked, service: str) -> None:
+        """A response seldom says why a request failed, so quote the log of the Service's pods."""
+        pods = application.pods_by_workload(self._mirror.objects())
+        workloads = self._result.application.services.get(service, ())
+        names = {pod["metadata"]["name"] for name in workloads for pod in pods.get(name, ())}
+        text = "; ".join(filter(None, (str(error), self._logs.last_line(names))))
+        self._violate("unchecked-writes", text, service)
 
     async def _follow(self, task_status: TaskStatus[None]) -> None:
         async with self._mirror.following():
@@ -289,7 +297,7 @@ class ChaosRun(ClusterRun[Result]):
             try:
                 result.writes = await self._writer.audit(self._plan.recover_s)
             except Unchecked as error:
-                self._violate("unchecked-writes", str(error), requests.read.target.service_name)
+                self._violate_unchecked(error, requests.read.target.service_name)
 
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry, and note a rejection that makes the run an error."""

@@ -24,6 +24,7 @@ class Store:
         self.write, self.read, self.rows, self.count, self.reads = write, read, [], 0, 0
 
     async def serve(self, container):
+        container.log("no such table")
         await container.serve(self.app, 80)
 
     async def app(self, scope, receive, send):
@@ -118,6 +119,7 @@ def test_a_read_of_one_value_finds_a_late_duplicate(plan):
 def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
     result = soak.run_once(plan(store), 0)
     assert re.match(f"unchecked-writes: .*{message}", str(result.violation))
+    assert re.search(r"; web-\S+ last logged: no such table$", result.violation.text)
     assert "acknowledged writes" not in result.evidence.checked
 
 
