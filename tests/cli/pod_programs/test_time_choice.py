@@ -105,6 +105,18 @@ def test_a_python_image_that_forks_moves_the_run_to_skipped_time(flag, plans):
     assert ("FAILED" in output, "a set-up error" in output) == (not flag, bool(flag))
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("host", ["db", "127.0.0.1"])
+def test_a_python_image_with_a_socket_in_c_moves_the_run_to_skipped_time(host, plans):
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db"}}
+    service["spec"] = {"ports": [{"port": 1}]}
+    client = pod(
+        "py", command=["python", "-c", f"import psycopg; psycopg.connect('host={host} port=1')"]
+    )
+    output = chaos_run("--images images.yaml --masters 1 --recover 15 --no-shrink", service, client)
+    assert list(map(time_of, plans)) == ["virtual loopback", "skipped namespaces"], output
+
+
 def test_an_unknown_image_is_scripted_beside_real_pods(plans):
     probe = {"grpc": {"port": 1}, "initialDelaySeconds": 20}
     hooks = {"preStop": {"exec": {"command": ["sh", "-c", "sleep 5; /stop"]}}, "postStart": {}}
