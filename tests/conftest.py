@@ -59,16 +59,6 @@ def anyio_backend_name(anyio_backend: tuple[str, dict[str, Any]]) -> str:
     return anyio_backend[0]
 
 
-@pytest.fixture(autouse=True)
-def restore_log_level():
-    """A command that a test runs in this process sets the level of the package's logger."""
-    logger = logging.getLogger("kube_actors")
-    level = logger.level
-    yield
-    if logger.level != level:
-        logger.setLevel(level)
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
     """Importing every test creates millions of objects and almost no garbage."""
@@ -85,8 +75,19 @@ def pytest_collection():
 collector.gc = SimpleNamespace(**{**vars(gc), "unfreeze": lambda: None})
 
 
-@pytest.fixture(autouse=True)
-def freeze_heap():
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol():
+    """A command that a test runs in this process sets the level of the package's logger."""
+    logger = logging.getLogger("kube_actors")
+    level = logger.level
+    try:
+        return (yield)
+    finally:
+        if logger.level != level:
+            logger.setLevel(level)
+
+
+def pytest_runtest_setup():
     """A seeded run begins with a full collection, which need not scan what other tests loaded."""
     gc.collect()
     gc.freeze()

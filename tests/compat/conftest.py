@@ -14,10 +14,10 @@ def since(release):
     return RELEASES[RELEASES.index(release) :]
 
 
-def unpack(release, directory):
+def unpack(release, directory, suffixes=""):
     with tarfile.open(FOLDER / f"{release}.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "tar_filter", None)
-        archive.extractall(directory)
+        archive.extractall(directory, (each for each in archive if each.name.endswith(suffixes)))
     return directory
 
 

@@ -70,17 +70,23 @@ def test_a_trace_replays_to_its_violation(stored):
     assert "violates linearizability" in result.output
 
 
-def test_a_catalogue_schedule_is_read_whole(stored):
-    path = stored / "catalogue.schedule"
+@pytest.fixture(scope="module", params=since("ebf3a89b"))
+def texts(request, tmp_path_factory):
+    """The files that users write, without the 200 MB of preallocated logs."""
+    return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"), (".yaml", ".schedule"))
+
+
+def test_a_catalogue_schedule_is_read_whole(texts):
+    path = texts / "catalogue.schedule"
     written = yaml.safe_load(path.read_text())["faults"]
     assert len({entry["fault"] for entry in written}) > 5
     assert Schedule.read(path).to_data()["faults"] == written
 
 
-def test_a_cluster_file_keeps_its_meaning(stored):
-    config = Cluster.from_file(stored / "cluster.yaml").config
+def test_a_cluster_file_keeps_its_meaning(texts):
+    config = Cluster.from_file(texts / "cluster.yaml").config
     assert (config.masters, config.seed, config.timings) == (5, 4, Timings.quick())
-    assert (config.data_dir, config.dns, config.ip_family) == (stored / "kept", False, "dual")
+    assert (config.data_dir, config.dns, config.ip_family) == (texts / "kept", False, "dual")
     assert [(node.name, node.cpu, node.labels) for node in config.nodes] == [
         ("node-1", "4", {"zone": "a"}),
         ("node-2", "4", {"zone": "a"}),
@@ -88,6 +94,6 @@ def test_a_cluster_file_keeps_its_meaning(stored):
     ]
 
 
-def test_an_experiment_file_runs_its_sweep(stored):
-    rows = compare(stored / "experiment.yaml").rows
+def test_an_experiment_file_runs_its_sweep(texts):
+    rows = compare(texts / "experiment.yaml").rows
     assert [row.metrics["messages_per_op"].value > 0 for row in rows] == [True] * 4

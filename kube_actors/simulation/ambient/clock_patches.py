@@ -54,7 +54,8 @@ def _find_frozen_methods() -> None:
 
 @lru_cache(1)
 def _find_after_imports(_module_count: int) -> None:
-    if gc.get_freeze_count() > _FROZEN_AT_START_MAX:
+    is_searched = _find_frozen_methods.cache_info().currsize  # Counting visits every object.
+    if not is_searched and gc.get_freeze_count() > _FROZEN_AT_START_MAX:
         _find_frozen_methods()
     _find_bound_methods()
 
