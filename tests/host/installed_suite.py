@@ -14,7 +14,7 @@ import pytest
 from tests.examples.manual import Block, read_blocks
 
 IS_LINUX = sys.platform == "linux"
-README = [block for block in read_blocks() if block.page == "README.md" and block.tier != "parse"]
+README = [block for block in read_blocks() if block.page == "README.md" and block.runs]
 SIMULATED = "pods are simulated, because real ones need Linux"
 
 CLIENT = """
