@@ -1,9 +1,11 @@
 """Ordinary clients and servers run on simulated sockets."""
 
+import errno
 import http.server
 import socket
 import threading
 import time
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import anyio
@@ -11,6 +13,10 @@ import httpx
 import pytest
 from anyio.abc import SocketAttribute
 from anyio.to_thread import run_sync
+
+import kube_actors
+from kube_actors.simulation.determinism import Nondeterminism
+from tests.cluster.programs.harness import pod, running_pods
 
 
 def test_tcp_delivers_a_payload_larger_than_its_buffers(run: Any) -> None:
@@ -65,3 +71,58 @@ def test_blocking_clients_and_servers_run_in_threads(run: Any) -> None:
         return response.headers["Date"]
 
     assert run(main, check=True) == "Thu, 01 Jan 2026 00:00:35 GMT"
+
+
+@pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="needs Unix sockets")
+def test_a_unix_socket_reaches_the_runs_servers_and_no_real_one(run: Any) -> None:
+    async def main() -> bytes:
+        with pytest.raises(Nondeterminism, match="real is not in the simulated world"):
+            await anyio.connect_unix(f"{top}/real")
+        async with (
+            await anyio.create_unix_listener(f"{top}/own") as listener,
+            await anyio.connect_unix(f"{top}/own") as client,
+            await listener.accept() as server,
+            anyio.create_task_group() as tasks,
+        ):
+            tasks.start_soon(client.send, b"ping")
+            return await server.receive()
+
+    with TemporaryDirectory(dir="/tmp") as top, socket.socket(socket.AF_UNIX) as real:
+        real.bind(f"{top}/real")
+        real.listen()
+        assert run(main) == b"ping"
+
+
+@pytest.mark.system
+def test_sockets_of_pods_follow_their_nodes_families_and_faults() -> None:
+    sockets: dict[str, Any] = {}
+
+    async def server(_: Any) -> None:
+        sockets["unix"] = socket.create_server(f"{top}/s", family=socket.AF_UNIX)
+        sockets["tcp"] = socket.create_server(("::", 80), family=socket.AF_INET6)
+        sockets["tcp"].setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option in socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL:
+            sockets["tcp"].setsockopt(socket.IPPROTO_TCP, option, 1)
+        await anyio.sleep_forever()
+
+    async def client(container: Any) -> None:
+        await anyio.sleep(1)
+        sockets[container.pod] = socket.socket(socket.AF_UNIX).connect_ex(f"{top}/s")
+        await anyio.sleep_forever()
+
+    async def main() -> None:
+        pods = pod("a", image="s"), pod("near", image="c"), pod("far", 2, image="c")
+        images = {"s": server, "c": client}
+        async with running_pods(*pods, pod("b"), images=images, ip_family="dual") as (cluster, of):
+            assert (sockets["near"], sockets["far"]) == (0, errno.ECONNREFUSED)
+            ipv4, ipv6 = (await cluster.client.get("pods", "a"))["status"]["podIPs"]
+            with pytest.raises(OSError, match="attempts failed"):
+                await anyio.connect_tcp(ipv4["ip"], 80)
+            async with await of["b"].connect_tcp(ipv6["ip"], 80):
+                accepted = sockets["tcp"].accept()[0]
+                cluster.faults.partition("pod/default/a")
+                await anyio.sleep(15)
+                assert accepted.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ETIMEDOUT
+
+    with TemporaryDirectory(dir="/tmp") as top:
+        kube_actors.run(main, virtual_time=True)
