@@ -67,15 +67,14 @@ def _schedule_semaphores() -> None:
     """Make the locks and queues of ``multiprocessing``, which threads use too, wait in turn."""
     import _multiprocessing  # type: ignore[import-not-found]
 
-    real: Any = vars(_multiprocessing)["SemLock"]
+    semaphore: Any = vars(_multiprocessing)["SemLock"]
+    real = semaphore.acquire
 
-    class SemLock(real):  # type: ignore[misc]
-        def acquire(self, block: bool = True, timeout: float | None = None) -> bool:
-            if super().acquire(False):
-                return True
-            is_free = block and kernel.wait(lambda: not self._is_zero(), timeout)
-            return bool(is_free and super().acquire(False))
+    def acquire(self: Any, block: bool = True, timeout: float | None = None) -> bool:
+        if real(self, False):
+            return True
+        is_free = block and kernel.wait(lambda: not self._is_zero(), timeout)
+        return bool(is_free and real(self, False))
 
-        __enter__ = acquire
-
-    vars(_multiprocessing)["SemLock"] = SemLock
+    # An instance of a subclass would crash Python 3.8 and 3.9.
+    replace_methods(semaphore, acquire=acquire, __enter__=acquire)
