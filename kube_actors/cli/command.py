@@ -1,6 +1,7 @@
 """The root of the command tree. Heavy imports are deferred, so that ``--help`` is instant."""
 
 import gc
+import signal
 import sys
 from pathlib import Path
 from typing import Any, Final
@@ -34,6 +35,9 @@ class Commands(SectionedGroup):
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command line. On failure, print a one-line error and exit with its exit code."""
+        if hasattr(signal, "SIGCHLD") and signal.getsignal(signal.SIGCHLD) == signal.SIG_IGN:
+            # Inherited from the caller. The kernel would discard every child's exit status.
+            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         threshold = gc.get_threshold()[0]
         gc.set_threshold(threshold and max(threshold, _GC_THRESHOLD))
         try:

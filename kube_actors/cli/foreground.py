@@ -10,6 +10,7 @@ from anyio.abc import SocketAttribute
 
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
+from kube_actors.actor.tcp import listen_tcp
 from kube_actors.apiserver.http import serve
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.output import echo, first_error
@@ -80,7 +81,7 @@ async def wait_with_notices(
 @asynccontextmanager
 async def serve_dashboard(dashboard: DashboardApp) -> AsyncIterator[str]:
     """Serve a dashboard on a free loopback port, and yield the line that announces its URL."""
-    listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
+    listener = await listen_tcp("127.0.0.1")
     async with listener, anyio.create_task_group() as tasks:
         tasks.start_soon(serve, dashboard, listener)
         port = listener.extra(SocketAttribute.local_port)

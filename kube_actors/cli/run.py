@@ -16,6 +16,7 @@ from typing import Any, NoReturn
 import anyio
 import click
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
@@ -126,7 +127,7 @@ class _Run:
                 raise click.ClickException(f"cannot run {self._command[0]!r}: {error}") from None
             gc.freeze()
             gc.enable()
-            returncode = await anyio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
+            returncode = await run_in_thread(process.wait, abandon_on_cancel=True)
             self.exit_code, self._forward = exit_code(returncode), lambda number: None
 
     def _start_below_init(

@@ -160,7 +160,18 @@ def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
         check_argument(
             right, "images", f"{words}, with env and directories as dicts of strings", name
         )
-    return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
+    return {
+        name: _anchored(each) if isinstance(each, Image) else tuple(each)
+        for name, each in value.items()
+    }
+
+
+def _anchored(image: Image) -> Image:
+    """Make an image's host directories independent of later changes of the working directory."""
+    if all(Path(ours).is_absolute() for ours in image.directories.values()):
+        return image
+    directories = {inside: Path(ours).absolute() for inside, ours in image.directories.items()}
+    return attrs.evolve(image, directories=directories)
 
 
 def split_images(images: Any, nodes: Sequence["NodeSpec"]) -> tuple[Any, dict[str, Any]]:

@@ -18,13 +18,13 @@ from anyio.abc import SocketAttribute
 from anyio.streams.stapled import MultiListener
 
 from kube_actors.actor import ActorError
+from kube_actors.actor.tcp import listen_tcp
 from kube_actors.api import StatusError, forbidden, service_unavailable, unauthorized
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.apiserver.http import ASGI, as_request
 from kube_actors.apiserver.webhooks import Router
 from kube_actors.cluster.mounted import HostServers, is_endless
 from kube_actors.debug import REQUEST_BYTES_MAX
-from kube_actors.host import close_on_fork
 from kube_actors.serialization import parse_json
 from kube_actors.store import MemberStatus
 
@@ -304,15 +304,11 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
     host, _, port = address.rpartition(":")
     host = host.strip("[]") or "127.0.0.1"
     try:
-        listener = await anyio.create_tcp_listener(
-            local_host=host, local_port=int(port), backlog=1024
-        )
+        listener = await listen_tcp(host, int(port))
     except OSError as error:
         raise OSError(
             error.errno, f"cannot listen on {address}: {error.strerror or error}"
         ) from None
-    for each in listener.listeners:
-        close_on_fork(each.extra(SocketAttribute.raw_socket))
     return listener, connect_host(host), advertised_address(listener)[1]
 
 

@@ -37,6 +37,12 @@ from kube_actors.host.resources import (
 )
 
 if TYPE_CHECKING:
+    from kube_actors.host.children import (
+        LOST_STATUS,
+        ReportingCommand,
+        run_child,
+        with_default_signals,
+    )
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
     from kube_actors.host.redirect import redirect_this_thread
     from kube_actors.host.skipping import (
@@ -56,7 +62,9 @@ else:
 
 __all__ = [
     "FORWARDED",
+    "LOST_STATUS",
     "Listener",
+    "ReportingCommand",
     "allocate",
     "close_descriptor",
     "close_on_fork",
@@ -77,11 +85,13 @@ __all__ = [
     "real_time",
     "redirect_this_thread",
     "rename_open",
+    "run_child",
     "runs_processes",
     "sync_data",
     "sync_directory",
     "sync_file",
     "unlock_file",
+    "with_default_signals",
     "write_at",
     "adjust_clock",
     "is_skipping",

@@ -14,6 +14,7 @@ from socket import AF_INET, AF_INET6
 
 import anyio
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import stacked
 from kube_actors.host import close_on_fork
 from kube_actors.network.routes import HOMES, ROUTES
@@ -90,7 +91,7 @@ class ClusterNetwork:
         Creating one takes milliseconds, which would stall the event loop when hundreds of pods
         start.
         """
-        return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
+        return await run_in_thread(self.namespace, limiter=self._making)
 
     def drop(self, number: int) -> None:
         """Release the network namespace with the given number.

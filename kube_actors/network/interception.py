@@ -19,6 +19,7 @@ from typing import Final, NamedTuple, Protocol
 import anyio
 from anyio.abc import TaskStatus
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import stacked
 from kube_actors.host import close_on_fork
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, table
@@ -208,4 +209,4 @@ async def forward_delayed(
     finally:
         # Closing a packet socket waits for every CPU.
         with anyio.CancelScope(shield=True):
-            await anyio.to_thread.run_sync(tap.close)
+            await run_in_thread(tap.close)

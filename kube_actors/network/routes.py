@@ -14,13 +14,14 @@ from ipaddress import IPv4Network, IPv6Network, ip_address
 import anyio
 from anyio.abc import ByteStream, ConnectedUDPSocket
 
-from kube_actors.actor.tcp import BareStream
+from kube_actors.actor.tcp import BareStream, resolve
 from kube_actors.host import close_on_fork
 from kube_actors.network.guard import SimulatedAddress, check_destination
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
 HOMES: dict[str, Callable[[int], socket.socket]] = {}
 """Maps a pod's or node's address to a factory of stream sockets in its namespace."""
+_HEAD_START_S = 0.25
 
 
 def _socket_for(host: str, kind: int) -> socket.socket | None:
@@ -42,11 +43,39 @@ async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStre
     try:
         family = socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET
     except ValueError:
-        return await anyio.connect_tcp(host, port)
+        return await _connect_by_name(host, port)
     await anyio.lowlevel.checkpoint()
     return await connect_socket(
         _socket_for(host, socket.SOCK_STREAM) or socket.socket(family), host, port
     )
+
+
+async def _connect_by_name(host: str, port: int) -> ByteStream:
+    """Race a name's addresses, each with a head start over the next (RFC 8305)."""
+    addresses = await resolve(host, port)
+    streams: list[ByteStream] = []
+    errors: list[OSError] = []
+
+    async def attempt(family: int, ip: str, failed: anyio.Event) -> None:
+        try:
+            streams.append(await connect_socket(socket.socket(family), ip, port))
+            tasks.cancel_scope.cancel()
+        except OSError as error:
+            errors.append(error)
+            failed.set()
+
+    try:
+        async with anyio.create_task_group() as tasks:
+            for family, address in addresses:
+                tasks.start_soon(attempt, family, address[0], failed := anyio.Event())
+                with anyio.move_on_after(_HEAD_START_S):
+                    await failed.wait()
+        if not streams:
+            raise errors[0]
+        return streams.pop(0)
+    finally:
+        for unused in streams:
+            await anyio.aclose_forcefully(unused)
 
 
 async def connect_within(host: str, port: int) -> ByteStream:
@@ -96,11 +125,10 @@ async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
     Raises OSError.
     """
     check_destination(host)
-    made = _socket_for(host, socket.SOCK_DGRAM)
-    if made is None:
-        return await anyio.create_connected_udp_socket(host, port)
+    family, address = (await resolve(host, port))[0]
+    made = _socket_for(host, socket.SOCK_DGRAM) or socket.socket(family, socket.SOCK_DGRAM)
     try:
-        made.connect((host, port))
+        made.connect(address)
         return await ConnectedUDPSocket.from_socket(made)
     except BaseException:
         made.close()

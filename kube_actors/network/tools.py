@@ -2,11 +2,11 @@
 
 import os
 import shutil
-import subprocess
 from collections.abc import Iterable, Sequence
 from functools import partial
 
-import anyio
+from kube_actors.actor.loop import run_in_thread
+from kube_actors.host import run_child
 
 _PACKAGES = {
     "nsenter": "util-linux",
@@ -35,8 +35,8 @@ async def run_tool(name: str, argv: Sequence[str], lines: Iterable[str]) -> str:
     """Run a tool to completion, even if cancelled, and return its output. Raises OSError."""
     script = "\n".join((*lines, ""))
     # Not our own environment: exec fails if another thread changes that meanwhile.
-    work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)
-    done = await anyio.to_thread.run_sync(work)
+    work = partial(run_child, argv, env={}, stdin=script.encode())
+    done = await run_in_thread(work)
     if done.returncode:
-        raise OSError(f"{name}: {' '.join(done.stderr.split())[:300]}")
-    return str(done.stdout)
+        raise OSError(f"{name}: {' '.join(done.stderr.decode(errors='replace').split())[:300]}")
+    return done.stdout.decode()

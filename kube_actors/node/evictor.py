@@ -12,6 +12,7 @@ from pathlib import Path
 
 import anyio
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import parse_quantity
 from kube_actors.node.confinement import segment
 from kube_actors.node.lifecycle import (
@@ -32,7 +33,7 @@ _ENDED_POLL_S = 0.1
 _REPORT_S = 5.0
 _RECLAIM_S = 30.0
 _MAY_LIMIT = re.compile(rb'"sizeLimit"|"ephemeral-storage"')
-_in_thread = partial(anyio.to_thread.run_sync, abandon_on_cancel=True)
+_in_thread = partial(run_in_thread, abandon_on_cancel=True)
 
 
 class Evictor:

@@ -9,9 +9,8 @@ tasks exist only while there is work. It answers the messages ``ReadLog``, ``Rea
 from collections.abc import Awaitable, Callable
 from functools import cached_property
 
-import anyio
-
 from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer, Record, ShutDown, StopContainers
 from kube_actors.node.addresses import Addresses
@@ -263,7 +262,7 @@ class Kubelet:
         if self._runtime.uses_files and (root := self._runtime.root_dir):
             for directory in list(root.glob("pods/*")):
                 if directory.name not in self._pods:
-                    await anyio.to_thread.run_sync(remove_tree, directory)
+                    await run_in_thread(remove_tree, directory)
 
 
 def _told(record: Record) -> tuple[object, ...]:

@@ -16,8 +16,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
 from kube_actors.actor import Actor
-from kube_actors.actor.tcp import accept_stream, rate_limited
-from kube_actors.host import close_on_fork
+from kube_actors.actor.tcp import accept_stream, listen_tcp, rate_limited
 from kube_actors.network import connect_tcp
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
@@ -46,15 +45,15 @@ async def serve_tcp(
     connections among them. ``bound`` is called once, with None or the bind error.
     """
     try:
-        listener = await anyio.create_tcp_listener(
-            local_host=frontend.address, local_port=frontend.port, reuse_port=True, backlog=BACKLOG
+        listener = await listen_tcp(
+            frontend.address, frontend.port, reuse_port=True, backlog=BACKLOG
         )
     except OSError as error:
         bound(error)
         return
     bound(None)
     async with listener:
-        raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
+        raw = listener.extra(SocketAttribute.raw_socket)
         await _accept_all(raw, route, balancer, connections, limits, clock)
 
 

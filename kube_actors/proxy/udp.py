@@ -12,7 +12,7 @@ from socket import socket as raw_socket
 import anyio
 from anyio.abc import ConnectedUDPSocket, SocketAttribute, TaskGroup, UDPSocket
 
-from kube_actors.host import close_on_fork
+from kube_actors.actor.tcp import bind_shared_udp
 from kube_actors.network import connect_udp
 from kube_actors.proxy.balancer import Backend, Balancer
 from kube_actors.proxy.limits import Limits
@@ -42,13 +42,10 @@ async def serve_udp(
     The callback ``bound`` is called once: with None if the socket was bound, or with the error.
     """
     try:
-        socket = await anyio.create_udp_socket(
-            local_host=frontend.address, local_port=frontend.port, reuse_port=True
-        )
+        socket = await bind_shared_udp(frontend.address, frontend.port)
     except OSError as error:
         bound(error)
         return
-    close_on_fork(socket.extra(SocketAttribute.raw_socket))
     bound(None)
     sessions: OrderedDict[Client, _Session] = OrderedDict()
     async with socket, anyio.create_task_group() as tasks:

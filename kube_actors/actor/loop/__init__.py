@@ -15,10 +15,10 @@ from kube_actors.actor.loop.resource_exhaustion import (
     RESERVE,
     ROOM_BYTES,
     has_room,
-    run_in_thread_or_inline,
     shortage,
 )
 from kube_actors.actor.loop.running import running_library
+from kube_actors.actor.loop.threads import run_in_thread, run_in_thread_or_inline
 from kube_actors.actor.loop.timers import Timer, Timers
 from kube_actors.actor.loop.wait_queue import Library, Slot, WaitQueue
 
@@ -37,6 +37,7 @@ __all__ = [
     "growing",
     "has_room",
     "loop_time",
+    "run_in_thread",
     "run_in_thread_or_inline",
     "running_library",
     "serving",

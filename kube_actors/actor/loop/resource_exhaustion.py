@@ -5,13 +5,7 @@ Exhaustion may be transient, so an actor that crashes from it is worth restartin
 
 import errno
 import mmap
-from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
-
-from anyio import CapacityLimiter, to_thread
-
-T = TypeVar("T")
 
 MEMORY, DESCRIPTORS, THREADS = "memory", "file descriptors", "threads"
 ROOM_BYTES = 16 << 20
@@ -92,25 +86,3 @@ def has_room() -> bool:
     except (OSError, MemoryError):
         return False
     return True
-
-
-async def run_in_thread_or_inline(
-    work: Callable[[], T], limiter: CapacityLimiter | None = None
-) -> T:
-    """Run ``work`` in a thread, or inline if no thread can be started; propagates its errors.
-
-    A cancelled caller still waits for it to finish.
-    """
-    started = False
-
-    def run_work() -> T:
-        nonlocal started
-        started = True
-        return work()
-
-    try:
-        return await to_thread.run_sync(run_work, limiter=limiter)
-    except RuntimeError as error:
-        if started or shortage(error) != THREADS:
-            raise
-    return work()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.actor.tcp import listening
+from kube_actors.actor.tcp.addresses import bind_shared_udp, listen_tcp, resolve
 from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.rate_limited_log import rate_limited
@@ -27,8 +28,11 @@ __all__ = [
     "TcpNetwork",
     "Tls",
     "accept_stream",
+    "bind_shared_udp",
+    "listen_tcp",
     "listening",
     "mutual_tls",
     "rate_limited",
+    "resolve",
     "trusting",
 ]

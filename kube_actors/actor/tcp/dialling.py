@@ -9,6 +9,7 @@ from collections.abc import Container, Mapping
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors.actor.tcp.addresses import resolve
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes
@@ -125,10 +126,8 @@ class Dialer:
 async def _connect(host: str, port: int) -> socket.socket:
     """Try a host's addresses in turn, and return the first socket or raise the last OSError."""
     failure: OSError = OSError(errno.EHOSTUNREACH, "no address")
-    for family, kind, protocol, _, address in await anyio.getaddrinfo(
-        host, port, type=socket.SOCK_STREAM
-    ):
-        sock = close_on_fork(socket.socket(family, kind, protocol))
+    for family, address in await resolve(host, port):
+        sock = close_on_fork(socket.socket(family))
         try:
             sock.setblocking(False)
             code = sock.connect_ex(address)

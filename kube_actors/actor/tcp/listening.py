@@ -23,6 +23,7 @@ from anyio.abc import (
 )
 from anyio.streams.tls import TLSStream
 
+from kube_actors.actor.tcp.addresses import resolve
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.actor.tcp.config import Endpoint
 from kube_actors.actor.tcp.rate_limited_log import rate_limited
@@ -46,9 +47,8 @@ async def listening(endpoint: Endpoint) -> socket.socket:
     An empty host means every address of the machine. Port 0 picks a free port.
     """
     host, port = endpoint
-    address_infos = await anyio.getaddrinfo(host or None, port, type=socket.SOCK_STREAM)
-    family, kind, protocol, _, address = address_infos[0]
-    listener = close_on_fork(socket.socket(family, kind, protocol))
+    family, address = (await resolve(host or None, port))[0]
+    listener = close_on_fork(socket.socket(family))
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.setblocking(False)

@@ -41,7 +41,7 @@ class LogFile:
     """
 
     def __init__(self, path: Path, limits: LogLimits | None = None) -> None:
-        self.path = path
+        self.path = Path(path).absolute()
         self._limits = limits or LogLimits()
         self._descriptor: int | None = None
         self._size = 0

@@ -14,11 +14,11 @@ from typing import Any
 
 import anyio
 import orjson
-from anyio import to_thread
 from jwt import PyJWS, PyJWTError
 from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
 from kube_actors._base.frozen import frozen
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.actor.tcp import trusting
 from kube_actors.api import Object
 from kube_actors.apiserver.oidc.issuers import TokenIssuer
@@ -52,7 +52,7 @@ def fetch_by(certificate_authority: str) -> Fetch:
             return orjson.loads(answer.read(_PAGE_BYTES_MAX))
 
     async def fetch(url: str) -> Any:
-        return await to_thread.run_sync(read, url, abandon_on_cancel=True)
+        return await run_in_thread(read, url, abandon_on_cancel=True)
 
     return fetch
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import anyio
 
 from kube_actors.actor import Clock
+from kube_actors.host import ReportingCommand
 from kube_actors.kubeconfig import ClientConfig, Credentials, load_config
 
 
@@ -29,10 +30,12 @@ class Access:
         async with self._running:
             # Anew each time: the loop's clock stands still while a laptop sleeps.
             if plugin := self.credentials.plugin_due(Clock.of_machine().now()):
+                # A shell drops variables with unusual names, and would hide it from a kill.
+                command = ReportingCommand(plugin.argv, always=False)
                 try:
                     # Its prompts and messages, such as where to log in, are for the terminal.
                     async with await anyio.open_process(
-                        plugin.argv,
+                        command.argv,
                         stdin=None if plugin.interactive else subprocess.DEVNULL,
                         stderr=None,
                         env={**os.environ, **plugin.env},
@@ -41,7 +44,7 @@ class Access:
                         output = b"".join([piece async for piece in process.stdout])
                 except (OSError, ValueError) as error:
                     raise plugin.start_error(error) from None
-                self.credentials.accept(plugin, process.returncode or 0, output)
+                self.credentials.accept(plugin, *command.result(await process.wait(), output))
         return self.credentials.headers()
 
 

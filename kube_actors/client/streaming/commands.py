@@ -7,9 +7,8 @@ from pathlib import Path, PurePosixPath
 from subprocess import CalledProcessError, CompletedProcess
 
 import anyio
-from anyio.to_thread import run_sync
 
-from kube_actors.actor.loop import unwrap_single
+from kube_actors.actor.loop import run_in_thread, unwrap_single
 from kube_actors.client.streaming.archives import PIECE_BYTES, packed, unpack
 from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream
@@ -41,13 +40,13 @@ async def copy_in(begin: Begin, source: Path, target: str) -> None:
     """
     directory, name = _split(target + source.name if target.endswith("/") else target)
     with closing(packed(source, name)) as pieces:
-        first = await run_shielded(lambda: run_sync(next, pieces, b""))
+        first = await run_shielded(lambda: run_in_thread(next, pieces, b""))
 
         async def feed(stream: PodStream) -> None:
             piece = first
             while piece:
                 await stream.send(piece)
-                piece = await run_sync(next, pieces, b"")
+                piece = await run_in_thread(next, pieces, b"")
 
         await _tar(begin, ["-xomf", "-", "-C", directory], feed=feed)
 
@@ -58,20 +57,20 @@ async def copy_out(begin: Begin, source: str, target: Path) -> None:
     ``begin`` is a function that starts a command in the container. See ``PodStreaming.copy_from``.
     """
     directory, name = _split(source)
-    beside = target if await anyio.Path(target).is_dir() else target.parent
+    beside = target if await run_in_thread(target.is_dir) else target.parent
     gathered = bytearray()
     # Kept whole until tar has ended well: a copy that breaks off leaves nothing behind.
-    with await run_sync(lambda: tempfile.TemporaryFile(dir=beside)) as archive:
+    with await run_in_thread(lambda: tempfile.TemporaryFile(dir=beside)) as archive:
 
         async def keep(data: bytes) -> None:
             gathered.extend(data)
             if len(gathered) >= PIECE_BYTES or not data:
-                await run_sync(archive.write, gathered)
+                await run_in_thread(archive.write, gathered)
                 gathered.clear()
 
         await _tar(begin, ["-chf", "-", "-C", directory, f"./{name}"], keep=keep)
         await keep(b"")
-        await run_shielded(lambda: run_sync(unpack, archive, name, target))
+        await run_shielded(lambda: run_in_thread(unpack, archive, name, target))
 
 
 def _split(path: str) -> tuple[str, str]:

@@ -8,6 +8,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
+from kube_actors.actor.tcp import listen_tcp
 from kube_actors.cluster.config import InvalidConfig
 
 INSECURE = "--etcd-insecure-admit-every-local-process"
@@ -109,7 +110,7 @@ class EtcdListen:
         try:
             if self.path:
                 return await listen_privately(Path(self.path)), self
-            listener = await anyio.create_tcp_listener(local_host=self.host, local_port=self.port)
+            listener = await listen_tcp(self.host, self.port)
         except (OSError, UnicodeError) as error:
             why = getattr(error, "strerror", None) or error
             raise CannotListen(

@@ -26,6 +26,7 @@ from kube_actors.actor import (
     TcpNetwork,
 )
 from kube_actors.actor.loop import HostClock
+from kube_actors.actor.tcp import listen_tcp
 from kube_actors.api import with_port
 from kube_actors.apiserver import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
@@ -345,7 +346,7 @@ class MasterProcess:
 
     async def _listen(self) -> Any:
         host, port = self.options.listen
-        listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
+        listener = await listen_tcp(host, port)
         self._reached_at = advertised_address(listener)
         self.url = f"https://{with_port(connect_host(host), self._reached_at[1])}"
         return listener

@@ -5,9 +5,9 @@ from functools import partial
 from typing import TypeVar
 
 import anyio
-from anyio import to_thread
 
 from kube_actors.actor import Overloaded
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.store.auth import SALT_BYTES, hash_password, password_matches
 
 Entropy = Callable[[int], bytes]
@@ -38,4 +38,4 @@ class Passwords:
             self._limiter = anyio.CapacityLimiter(1)
         if self._limiter.statistics().tasks_waiting >= WAITING_MAX:
             raise Overloaded("passwords")
-        return await to_thread.run_sync(work, limiter=self._limiter)
+        return await run_in_thread(work, limiter=self._limiter)

@@ -14,6 +14,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor import TcpNetwork, Tls
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.lab.node import LabError
 from kube_actors.lab.real.coordinator import Settings
 from kube_actors.lab.real.group import Group, join, node_name, open_disk, parse_endpoint
@@ -101,7 +102,7 @@ class Replicated(Generic[T]):
                 last_index = recovered.entries[-1].index if recovered.entries else 0
                 machine.outcomes.load(directory, last_index)
             # From now on the file exists, so that no crash makes new entries look inherited.
-            await anyio.to_thread.run_sync(save_outcomes, directory, machine.outcomes.to_bytes())
+            await run_in_thread(save_outcomes, directory, machine.outcomes.to_bytes())
             stack.callback(lambda: save_outcomes(directory, machine.outcomes.to_bytes()))
             actor, network = await stack.enter_async_context(join(self._group, node))
             settings = evolve(self._settings, dial=partial(self._dial, network))
@@ -120,7 +121,7 @@ class Replicated(Generic[T]):
             await anyio.sleep(_OUTCOMES_PERIOD_S)
             if saved != outcomes.applied:
                 saved = outcomes.applied
-                await anyio.to_thread.run_sync(save_outcomes, self._directory, outcomes.to_bytes())
+                await run_in_thread(save_outcomes, self._directory, outcomes.to_bytes())
 
     async def __aexit__(
         self,

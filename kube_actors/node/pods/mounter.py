@@ -10,8 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import anyio.to_thread
-
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import Object, containers_of, parse_quantity
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
@@ -112,14 +111,14 @@ class VolumeMounter:
             if has_files(volume):
                 wanted[place] = await self._contents(entry, pod, volume)
             elif "hostPath" in volume:
-                await anyio.to_thread.run_sync(_check_host_path, volume, self._host_path(volume))
+                await run_in_thread(_check_host_path, volume, self._host_path(volume))
             elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
                 raise _not_set_up(volume["name"], f'unknown storage medium "{medium}"')
             else:
                 empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
         if wanted or empty:
-            await anyio.to_thread.run_sync(_write, wanted, empty, group, self._for_owner)
+            await run_in_thread(_write, wanted, empty, group, self._for_owner)
 
     async def require_sources(self, entry: PodEntry, pod: Object) -> None:
         """Check that the ConfigMaps, Secrets and keys of a simulated pod's volumes exist.

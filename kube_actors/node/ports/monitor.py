@@ -5,6 +5,7 @@ from functools import partial
 
 import anyio
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import Object
 from kube_actors.node.pods import NodeContext, PodEntry
 from kube_actors.node.ports.expected import expected_ports
@@ -14,7 +15,7 @@ from kube_actors.node.runtimes import HostProcesses, SandboxState
 POLL_S = 2.0
 _SETTLED_S, _SETTLED_POLL_S = 60.0, 10.0
 """Once all pods of a node are this old, it polls less often."""
-_in_thread = partial(anyio.to_thread.run_sync, abandon_on_cancel=True)
+_in_thread = partial(run_in_thread, abandon_on_cancel=True)
 
 
 class PortMonitor:

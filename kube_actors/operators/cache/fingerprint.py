@@ -18,6 +18,7 @@ from pathlib import Path, PurePath
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+from kube_actors.host import run_child
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.fields import fields_of
@@ -157,9 +158,8 @@ class _Files:
     def add_python(self, interpreter: Path) -> None:
         """Add all that an interpreter can import, with the sources of editable installations."""
         command = [str(interpreter), "-c", _PRINT_PATH]
-        process = subprocess.run(
-            command, env=self._env, input=b"", capture_output=True, check=True, timeout=60
-        )
+        process = run_child(command, env=self._env, timeout_s=60)
+        process.check_returncode()
         for entry in map(Path, os.fsdecode(process.stdout).splitlines()):
             self.add_tree(entry)
             for link in sorted(entry.glob("*.dist-info/direct_url.json")):

@@ -13,6 +13,7 @@ from typing import Any
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.client import objects_of
+from kube_actors.host import run_child
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
@@ -223,14 +224,7 @@ def _output(source: Path, program: str, arguments: Sequence[str], **env: str) ->
             "install it, or give the rendered manifests"
         )
     try:
-        process = subprocess.run(
-            [program, *arguments],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=_TIMEOUT_S,
-            check=False,
-            env=os.environ | env,
-        )
+        process = run_child([program, *arguments], env=os.environ | env, timeout_s=_TIMEOUT_S)
     except subprocess.TimeoutExpired:
         raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
     if process.returncode:

@@ -38,6 +38,7 @@ class ForkServer:
         self._is_first = True
         # The terminal's Ctrl-C is for the client, which then closes its sockets.
         os.setsid()
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         signal.signal(signal.SIGTERM, lambda *_: self.exit())
 
     def serves(self, point: int) -> bool:

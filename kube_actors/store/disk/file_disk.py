@@ -223,7 +223,8 @@ class FileDisk:
 
     async def _run_in_thread(self, work: Callable[[], T]) -> T:
         try:
-            return await run_in_thread_or_inline(work)
+            # A limiter of its own: the log never waits behind image pulls or volumes.
+            return await run_in_thread_or_inline(work, anyio.CapacityLimiter(1))
         except DiskFailed as error:
             self._record_failure(error)
             raise

@@ -20,6 +20,7 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import evolve
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import cgroups, configs
@@ -316,7 +317,7 @@ class CriRuntime:
             around = self._sandbox_config(pod.config)
             asked = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
             its = (await self._engine.call("CreateContainer", asked)).text
-            await anyio.Path(log).touch()
+            await run_in_thread(log.touch)
         who = (f"{self.name}://{its}", config.pod_uid, config.name, config.attempt)
         status = protocol.ContainerStatus(
             *who, ContainerState.CREATED, config.image, image.id, now, origin=config.origin

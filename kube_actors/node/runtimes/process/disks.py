@@ -11,7 +11,6 @@ import fcntl
 import os
 import shutil
 import struct
-import subprocess
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -21,7 +20,8 @@ import anyio
 from attrs import Factory
 
 from kube_actors._base.frozen import define
-from kube_actors.host import close_descriptor, close_on_fork
+from kube_actors.actor.loop import run_in_thread
+from kube_actors.host import close_descriptor, close_on_fork, run_child
 from kube_actors.node.runtimes.process.sandbox import Isolation
 from kube_actors.node.runtimes.protocol import Mount
 from kube_actors.serialization import make_private_directory, remove_tree
@@ -80,7 +80,7 @@ class DiskVolumes:
             raise OSError(f"it needs {lacking}")
         async with self._changing:
             if not _image(place).exists():
-                await anyio.to_thread.run_sync(_format, _image(place), size_bytes)
+                await run_in_thread(_format, _image(place), size_bytes)
         self._known.add(place)
 
     async def mount(self, pod_uid: str, mounts: Iterable[Mount]) -> None:
@@ -90,7 +90,7 @@ class DiskVolumes:
                 if place not in self._attached:
                     self._attached[place] = await _attach(_image(place))
                 self._attached[place].pods.add(pod_uid)
-                await anyio.to_thread.run_sync(self._mount, place, self._attached[place])
+                await run_in_thread(self._mount, place, self._attached[place])
 
     def _mount(self, place: Path, disk: _Attached) -> None:
         launcher = self._isolation.launcher
@@ -112,7 +112,7 @@ class DiskVolumes:
             async with self._changing:
                 disk = self._attached[place]
                 if disk.pods == {pod_uid}:
-                    await anyio.to_thread.run_sync(self._unmount, place)
+                    await run_in_thread(self._unmount, place)
                     close_descriptor(self._attached.pop(place).descriptor)
                 disk.pods.discard(pod_uid)
 
@@ -128,7 +128,7 @@ class DiskVolumes:
         """Write the mounted volumes' data to their disks, as the kernel does from time to time."""
         async with self._changing:
             for place in list(self._attached):
-                await anyio.to_thread.run_sync(self._sync, place)
+                await run_in_thread(self._sync, place)
 
     def _sync(self, place: Path) -> None:
         # KeyError: the node has stopped meanwhile.
@@ -172,11 +172,10 @@ def _format(image: Path, size_bytes: int) -> None:
             file.truncate(min(max(size_bytes, SIZE_BYTES_MIN), 1 << 62))
         lazy = "lazy_itable_init=1,lazy_journal_init=1"
         command = [str(_mkfs()), "-qF", "-m0", "-E", lazy, str(unfinished)]
-        done = subprocess.run(
-            command, env={}, input="", capture_output=True, text=True, check=False
-        )
+        done = run_child(command, env={})
         if done.returncode:
-            raise OSError(f"mkfs.ext4: {' '.join(done.stderr.split())[:300]}")
+            words = done.stderr.decode(errors="replace").split()
+            raise OSError(f"mkfs.ext4: {' '.join(words)[:300]}")
         unfinished.rename(image)
     finally:
         unfinished.unlink(missing_ok=True)
@@ -189,7 +188,7 @@ async def _attach(image: Path) -> _Attached:
         with anyio.move_on_after(_DETACH_S_MAX):
             while True:
                 try:
-                    return await anyio.to_thread.run_sync(_configure, backing)
+                    return await run_in_thread(_configure, backing)
                 except OSError as error:
                     # EBUSY: another process has taken the free device first.
                     if error.errno not in (errno.EWOULDBLOCK, errno.EBUSY):

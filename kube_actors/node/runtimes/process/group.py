@@ -16,11 +16,11 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
-from typing import Protocol
 
 from kube_actors._base.frozen import frozen
-from kube_actors.host import close_descriptor, close_on_fork
+from kube_actors.host import LOST_STATUS, close_descriptor, close_on_fork, with_default_signals
 from kube_actors.node.runtimes.process.descriptors import (
+    pidfd_exit_status,
     pidfd_open,
     pidfd_send_signal,
 )
@@ -63,20 +63,8 @@ class Streams:
     terminal: str
 
 
-class Child(Protocol):
-    """The group leader, a child of our process; ``subprocess.Popen`` implements this protocol."""
-
-    pid: int
-
-    def poll(self) -> int | None:
-        """Return the exit code (negative for a signal) if the process has exited, else None."""
-
-    def wait(self, timeout: float | None = None) -> int:
-        """Wait for the process to exit and return its code. Raises subprocess.TimeoutExpired."""
-
-
-Spawn = Callable[[Streams], Child]
-"""A function that spawns a program paused, waiting on its ``gate`` pipe."""
+Spawn = Callable[[Streams], int]
+"""A function that spawns a child paused, waiting on its ``gate`` pipe, and returns its PID."""
 
 
 def behind_shell(argv: Sequence[str], directory: Path, env: Mapping[str, str]) -> Spawn:
@@ -89,9 +77,11 @@ def behind_shell(argv: Sequence[str], directory: Path, env: Mapping[str, str]) -
 
 def _open_shell(
     argv: Sequence[str], directory: Path, env: Mapping[str, str], streams: Streams
-) -> Child:
-    return subprocess.Popen(
-        ["/bin/sh", "-c", _GATES[streams.stdin], streams.terminal or "sh", *argv],
+) -> int:
+    shell = subprocess.Popen(
+        with_default_signals(
+            ["/bin/sh", "-c", _GATES[streams.stdin], streams.terminal or "sh", *argv]
+        ),
         stdin=streams.gate,
         stdout=streams.out,
         stderr=streams.err,
@@ -99,6 +89,8 @@ def _open_shell(
         env=dict(env),
         start_new_session=True,
     )
+    shell.returncode = LOST_STATUS  # Keeps ``subprocess`` from reaping it.
+    return shell.pid
 
 
 class ProcessGroup:
@@ -115,31 +107,28 @@ class ProcessGroup:
             while it is starting them.
         failed_to_start: True if such a leader could not start its children, which it reports by
             dying of SIGUSR1.
+        lost_status: True if the leader's exit status is unknown, so that ``poll`` gives 255.
     """
 
-    is_init = stands_in = kills_when_asked = failed_to_start = False
+    is_init = stands_in = kills_when_asked = failed_to_start = lost_status = False
+    _code: int | None = None
     stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
         """Spawn the program, paused until ``open_gate``. Raises OSError or ``spawn``'s errors."""
         self.has_terminal = stdin is Stdin.TERMINAL
-        master, self._terminal = os.openpty() if self.has_terminal else (-1, -1)
-        name = os.ttyname(self._terminal) if self.has_terminal else ""
-        gate_read, self._gate = os.pipe2(os.O_CLOEXEC)
-        close_on_fork(self._gate)
-        out_read, out_write = os.pipe2(os.O_CLOEXEC)
-        err_read, err_write = os.pipe2(os.O_CLOEXEC)
-        try:
-            self._child = spawn(Streams(gate_read, out_write, err_write, stdin, name))
-            self.pidfd = pidfd_open(self._child.pid)
-        except BaseException:
-            for end in (self._gate, out_read, err_read, master, self._terminal):
-                if end >= 0:
-                    close_descriptor(end)
-            raise
-        finally:
-            for end in (gate_read, out_write, err_write):
-                close_descriptor(end)
+        master = self._terminal = -1
+        with contextlib.ExitStack() as theirs, contextlib.ExitStack() as on_failure:
+            if self.has_terminal:
+                master, self._terminal = _closed_by(os.openpty(), on_failure, on_failure)
+            name = os.ttyname(self._terminal) if self.has_terminal else ""
+            gate_read, self._gate = _closed_by(os.pipe(), theirs, on_failure)
+            close_on_fork(self._gate)
+            out_read, out_write = _closed_by(os.pipe(), on_failure, theirs)
+            err_read, err_write = _closed_by(os.pipe(), on_failure, theirs)
+            self.pid = spawn(Streams(gate_read, out_write, err_write, stdin, name))
+            self.pidfd = pidfd_open(self.pid)
+            on_failure.pop_all()
         self.outputs = {out_read: "stdout", err_read: "stderr"}
         self.input = self._gate if stdin is Stdin.PIPE else -1
         if self.has_terminal:
@@ -147,7 +136,6 @@ class ProcessGroup:
             self.input = os.dup(master)
         for end in self.outputs:
             os.set_blocking(end, False)
-        self.pid = self._child.pid
         self.started_ticks = start_ticks(self.pid)
 
     def open_gate(self) -> None:
@@ -213,13 +201,24 @@ class ProcessGroup:
 
     def poll(self) -> int | None:
         """Reap the leader; its exit code (128 + signal when killed) or None while it runs."""
-        code = self._child.poll()
-        if code is None:
+        if self._code is None:
+            self._code = self._reap(os.WNOHANG)
+        if (code := self._code) is None:
             return None
         if self.kills_when_asked and code == -signal.SIGUSR1:
             self.failed_to_start = True
             return _CANNOT_EXECUTE
         return 128 - code if code < 0 else code
+
+    def _reap(self, options: int) -> int | None:
+        try:
+            pid, status = os.waitpid(self.pid, options)
+        except ChildProcessError:
+            # This process ignores SIGCHLD, or other code in it has reaped the child.
+            kept = pidfd_exit_status(self.pidfd)
+            self.lost_status = kept is None
+            return LOST_STATUS if kept is None else os.waitstatus_to_exitcode(kept)
+        return os.waitstatus_to_exitcode(status) if pid else None
 
     def read(self, end: int) -> bytes | None:
         """Read from an output descriptor; return b"" at EOF, or None if no data is ready."""
@@ -239,10 +238,9 @@ class ProcessGroup:
     def kill_and_reap(self, timeout_s: float) -> int | None:
         """Kill the group and return the leader's exit code, or None if the wait times out."""
         self.signal(signal.SIGKILL)
-        try:
-            self._child.wait(timeout_s)
-        except subprocess.TimeoutExpired:
-            return None
+        if self._code is None and _has_exited(self.pidfd, timeout_s * 1000):
+            # Blocking: a tracer sees the exit first, and only then may the parent reap.
+            self._code = self._reap(0)
         return self.poll()
 
     def close(self) -> None:
@@ -253,6 +251,18 @@ class ProcessGroup:
             if end >= 0:
                 close_descriptor(end)
         self.pidfd = self._gate = self._terminal = self.input = -1
+
+
+def _closed_by(ends: tuple[int, int], *stacks: contextlib.ExitStack) -> tuple[int, int]:
+    for end, stack in zip(ends, stacks, strict=True):
+        stack.callback(close_descriptor, end)
+    return ends
+
+
+def _has_exited(pidfd: int, timeout_ms: float) -> bool:
+    exited = select.poll()
+    exited.register(pidfd, select.POLLIN)
+    return bool(exited.poll(timeout_ms))
 
 
 def start_ticks(pid: int) -> int:
@@ -333,9 +343,7 @@ def _kill_and_wait(pids: Sequence[int]) -> None:
                 handles.append(pidfd_open(pid))
                 pidfd_send_signal(handles[-1], signal.SIGKILL)
         for handle in handles:
-            ended = select.poll()
-            ended.register(handle, select.POLLIN)
-            ended.poll(_DEATH_MS_MAX)
+            _has_exited(handle, _DEATH_MS_MAX)
     finally:
         for handle in handles:
             close_descriptor(handle)

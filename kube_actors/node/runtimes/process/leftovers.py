@@ -4,6 +4,7 @@ from pathlib import Path
 
 import anyio
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.group import kill_marked, start_ticks
 from kube_actors.node.runtimes.process.reaper import kill_group
@@ -57,7 +58,7 @@ class Stragglers:
         """Kill the remaining processes of every tracked container that has exited."""
         for container in [each for each in self._followed if each.has_ended]:
             marker = f"KUBE_ACTORS_CONTAINER={container.status.id}"
-            await anyio.to_thread.run_sync(kill_marked, marker)
+            await run_in_thread(kill_marked, marker)
             if container in self._followed:
                 self._followed.remove(container)
 

@@ -7,6 +7,7 @@ from functools import partial
 
 import anyio
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.images import BadImage, Catalogue, HeldImage, ImageStore, pull
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.protocol import ImageSpec, ImageState, ImageStatus, SandboxState
@@ -38,7 +39,7 @@ class Pulls:
         """
         if not self._by_default:
             return ()
-        return await anyio.to_thread.run_sync(self._store.held, abandon_on_cancel=True)
+        return await run_in_thread(self._store.held, abandon_on_cancel=True)
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
         """Return whether an image is present, absent, being pulled or has failed, for this pod.
@@ -100,7 +101,7 @@ class Pulls:
         try:
             with anyio.CancelScope() as self._pulling:
                 if pod.status.state is SandboxState.READY:
-                    await anyio.to_thread.run_sync(work, abandon_on_cancel=True)
+                    await run_in_thread(work, abandon_on_cancel=True)
         finally:
             given_up.set()
         if pod.status.state is SandboxState.READY and (found := self._store.open(name)):

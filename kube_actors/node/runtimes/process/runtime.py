@@ -17,6 +17,7 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.capabilities import PodClock
@@ -65,6 +66,12 @@ Images = Mapping[str, Image | tuple[str, ...]]
 @cache
 def _has_seccomp() -> bool:
     return find_spec("pyseccomp") is not None
+
+
+_LOST_STATUS = (
+    "the exit status was lost: the cluster's process ignores SIGCHLD or reaps all its children, "
+    "and Linux before 6.15 keeps no copy"
+)
 
 
 class ProcessRuntime:
@@ -254,11 +261,9 @@ class ProcessRuntime:
                 await self._watch.wait_end()
         if pod.containers and not (pod.namespaces and pod.namespaces.has_pids):
             # By directory, not by uid: clusters with the same seed have the same uids.
-            await anyio.to_thread.run_sync(
-                kill_marked, f"KUBE_ACTORS_POD_DIR={pod.config.directory}"
-            )
+            await run_in_thread(kill_marked, f"KUBE_ACTORS_POD_DIR={pod.config.directory}")
         if pod.namespaces:
-            await anyio.to_thread.run_sync(pod.namespaces.forget)
+            await run_in_thread(pod.namespaces.forget)
         await self._disks.release(pod_uid)
         pod.release()
         for container in pod.containers:
@@ -266,7 +271,7 @@ class ProcessRuntime:
         self._pods.pop(pod_uid, None)
         # In a thread: deletion can take 0.1 s, and the control plane shares this event loop.
         with anyio.CancelScope(shield=True):
-            await anyio.to_thread.run_sync(pod.remove_files, limiter=self._deleting)
+            await run_in_thread(pod.remove_files, limiter=self._deleting)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
@@ -305,11 +310,11 @@ class ProcessRuntime:
         # Only the logs of earlier runs are kept, so that their files count against no limit.
         for earlier in list(pod.containers):
             if earlier.config.name == container.config.name and earlier.status.finished_at:
-                await anyio.to_thread.run_sync(earlier.place.remove)
+                await run_in_thread(earlier.place.remove)
         try:
             await self._disks.mount(container.config.pod_uid, container.config.mounts)
             # In a thread: on a busy machine, spawning would block the event loop too long.
-            group = await anyio.to_thread.run_sync(container.spawn)
+            group = await run_in_thread(container.spawn)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
             self._ended(container, START_FAILED, "StartError", text)
@@ -326,7 +331,7 @@ class ProcessRuntime:
         container = self._containers[container_id]
         try:
             if self._cgroups and limits != container.cgroup.limits:
-                await anyio.to_thread.run_sync(container.limit, limits)
+                await run_in_thread(container.limit, limits)
         except OSError as error:
             raise RuntimeRefused(
                 "ResizeError", f"cannot update the container's limits: {error.strerror}"
@@ -358,7 +363,7 @@ class ProcessRuntime:
             return ExecResult(-1, "container is not running", errored=True)
         execution = ProcessExec(container)
         try:
-            group = await anyio.to_thread.run_sync(execution.spawn, argv)
+            group = await run_in_thread(execution.spawn, argv)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
             return ExecResult(126, text, errored=True)
@@ -381,7 +386,7 @@ class ProcessRuntime:
             raise RuntimeRefused("NotRunning", "container is not running")
         if config.command:
             try:
-                group = await anyio.to_thread.run_sync(beside, container, config)
+                group = await run_in_thread(beside, container, config)
             except OSError as error:
                 raise RuntimeRefused("ExecError", str(error)) from error
             with talk(group, self._watch) as command:
@@ -465,6 +470,8 @@ class ProcessRuntime:
             pod.release()
 
     def _ended(self, container: ProcessContainer, code: int, *why: str) -> None:
+        if container.group and container.group.lost_status:
+            why = ("Unknown", _LOST_STATUS)
         container.group = None
         if faked := self._faked_exits.pop(container.status.id, None):
             code, why = faked[0], faked[1:]

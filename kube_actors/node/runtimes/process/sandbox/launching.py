@@ -7,11 +7,13 @@ in threads, so cancellation cannot leave a process spawned but unrecorded.
 import marshal
 import os
 import select
+import signal
 import socket
 import subprocess
 import sys
 import threading
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +22,7 @@ import anyio
 from kube_actors.host import close_on_fork
 from kube_actors.node.runtimes.process.descriptors import (
     memfd_create,
-    pidfd_open,
+    pidfd_send_signal,
 )
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, Streams
 from kube_actors.node.runtimes.protocol import RuntimeRefused
@@ -143,9 +145,10 @@ class Launcher:
         """
         group, process = self.begin(order, stdin, joined)
         if refusal := (holder and holder.refusal()) or process.refusal():
+            with suppress(ProcessLookupError):  # It may not lead a group yet.
+                pidfd_send_signal(group.pidfd, signal.SIGKILL)
+            group.kill_and_reap(_ANSWER_S_MAX)
             group.close()
-            process.kill()
-            process.wait()
             process.refusal()
             raise RuntimeRefused("RunContainerError", refusal)
         return group
@@ -153,16 +156,25 @@ class Launcher:
     def begin(
         self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()
     ) -> tuple[ProcessGroup, "LaunchedProcess"]:
-        """Ask the launcher to fork a process, without waiting for its setup. Raises OSError."""
+        """Ask the launcher to fork a process, without waiting for its setup.
+
+        Raises OSError, RuntimeRefused.
+        """
         joined = [(descriptor, names) for descriptor, names in joined if names]
         launched: list[LaunchedProcess] = []
 
-        def spawn(streams: Streams) -> LaunchedProcess:
+        def spawn(streams: Streams) -> int:
             more = {"terminal": streams.terminal, "join": [names for _, names in joined]}
             launched.append(self._launch({**order, **more}, streams, [each for each, _ in joined]))
-            return launched[0]
+            return launched[0].pid
 
-        return ProcessGroup(spawn, stdin), launched[0]
+        try:
+            return ProcessGroup(spawn, stdin), launched[0]
+        except OSError:
+            # A process whose setup failed is gone already if this process ignores SIGCHLD.
+            if launched and (refusal := launched[0].refusal()):
+                raise RuntimeRefused("RunContainerError", refusal) from None
+            raise
 
     def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> list[int]:
         """Send one request and return the PIDs that it forked. Raises OSError if it fails."""
@@ -223,7 +235,8 @@ class Launcher:
             os.close(told)
             os.close(nothing)
         for each in forebears:
-            LaunchedProcess(each).wait()
+            with suppress(ChildProcessError):
+                os.waitpid(each, 0)
         return LaunchedProcess(pid, report)
 
 
@@ -232,7 +245,6 @@ class LaunchedProcess:
 
     def __init__(self, pid: int, report: int = -1) -> None:
         self.pid = pid
-        self._code: int | None = None
         self._report, self._refusal = report, ""
 
     def refusal(self) -> str:
@@ -246,38 +258,3 @@ class LaunchedProcess:
             if answer != b"+":
                 self._refusal = answer.decode("utf-8", "replace") or "the process failed to start"
         return self._refusal
-
-    def poll(self) -> int | None:
-        """Return the exit code (negative for a signal) if the process has exited, else None."""
-        return self._reap(os.WNOHANG)
-
-    def wait(self, timeout: float | None = None) -> int:
-        """Wait for the process to exit and return its code. Raises subprocess.TimeoutExpired."""
-        if self._code is None and timeout is not None:
-            handle = pidfd_open(self.pid)
-            try:
-                ended = select.poll()
-                ended.register(handle, select.POLLIN)
-                if not ended.poll(timeout * 1000):
-                    raise subprocess.TimeoutExpired("container", timeout)
-            finally:
-                os.close(handle)
-        code = self._reap(0)
-        assert code is not None
-        return code
-
-    def kill(self) -> None:
-        """Send SIGKILL, unless the process was reaped and its PID may have been reused."""
-        if self._code is None:
-            os.kill(self.pid, 9)
-
-    def _reap(self, options: int) -> int | None:
-        if self._code is None:
-            try:
-                pid, status = os.waitpid(self.pid, options)
-            except ChildProcessError:
-                # Other code in our process reaped the child, so its exit status is lost.
-                pid, status = self.pid, 0
-            if pid:
-                self._code = os.waitstatus_to_exitcode(status)
-        return self._code

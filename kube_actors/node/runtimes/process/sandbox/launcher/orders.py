@@ -52,6 +52,11 @@ def main(scratch: str) -> None:
     """
     orders = _socket.socket(fileno=0)
     os.umask(0o022)
+    # Neither this process nor a container inherits what the node's process ignores or blocks.
+    for number in signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}:
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
     try:
         features = _leave_host() + (probe_overlays(scratch) if scratch else [])
         orders.send(" ".join(("ready", *features)).encode())
