@@ -46,8 +46,6 @@ async def catch_up(server: Server, version: str) -> tuple[str, ...]:
 def stale_text(error: Exception) -> str:
     """Return the warning for a read from a cache that could not be brought up to date."""
     if isinstance(error, NoQuorum):
-        return (
-            "this read may be stale: the cluster is read-only, "
-            f"{error.answering} of {error.members} store members respond"
-        )
+        cause = error.cause or f"{error.answering} of {error.members} store members respond"
+        return f"this read may be stale: the cluster is read-only, {cause}"
     return f"this read may be stale: the store does not answer: {error}"

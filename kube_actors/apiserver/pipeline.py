@@ -363,6 +363,10 @@ async def _authorize(server: Server, user: User, asked: Attributes, audit: Audit
 
 
 def _store_error(error: ActorError) -> errors.StatusError:
+    if isinstance(error, NoQuorum) and error.cause:
+        return errors.service_unavailable(
+            f"the cluster is read-only: {error.cause}; nothing was written"
+        )
     if isinstance(error, NoQuorum):
         return errors.service_unavailable(
             f"the cluster is read-only: {error.answering} of {error.members} store members "

@@ -79,7 +79,7 @@ def from_cancel_reason(reason: str) -> GrpcError:
 def read_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
     """Translate the gRPC error of a read from etcd into the matching store exception."""
     if error.text.startswith(_LEADERLESS):
-        return NoQuorum(1, members)
+        return NoQuorum(1, members, "etcd has no leader")
     if error.code is Code.DEADLINE_EXCEEDED:
         return DeadlineExceeded(f"{server}: {error.text}")
     if is_about_server(error):
@@ -97,7 +97,7 @@ def write_failure(error: GrpcError, *, server: str, revision: int, members: int)
     if not was_not_applied(error):
         return OutcomeUnknown(f"{server}: {error.text}")
     if error.text.startswith(_LEADERLESS):
-        return NoQuorum(1, members)
+        return NoQuorum(1, members, "etcd has no leader")
     return Unreachable(f"{server} ({error.text})")
 
 

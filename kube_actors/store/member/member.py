@@ -247,7 +247,9 @@ class Member:
         self.maintenance = Maintenance(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
         )
-        self.requests = Requests(replica, peers, addresses, *request_queues, self.maintenance)
+        self.requests = Requests(
+            replica, peers, addresses, *request_queues, self.maintenance, self.writer.is_stalled
+        )
         self.proposer = Proposer(replica, peers, addresses, *request_queues, self.writer)
         self.quiescence = Quiescence(replica, peers, addresses, self.handshakes, self._is_idle)
         self.ticker = self._build_ticker()

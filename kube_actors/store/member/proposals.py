@@ -158,24 +158,22 @@ class Proposals:
             self.failed += 1
             yield pending, pending.sent_tick >= 0
 
-    def fail_expired(self, cutoff_tick: int, answering: int, members: int) -> None:
+    def fail_expired(self, cutoff_tick: int, rejection: NoQuorum) -> None:
         """Fail the proposals that were accepted at or before the tick ``cutoff_tick``.
 
-        A proposal that was already sent fails with OutcomeUnknown, any other with NoQuorum.
-        ``answering`` and ``members`` are the numbers of reachable voters and of all voters.
+        A proposal that was already sent fails with OutcomeUnknown, any other with ``rejection``.
         """
         for pending, was_sent in self.expire(cutoff_tick):
             if pending.delivery is None:
                 continue
-            error: ActorError = NoQuorum(answering, members)
+            error: ActorError = rejection
             if was_sent:
-                lost_majority = answering <= members // 2
-                reason = (
-                    "the store lost its majority before"
-                    if lost_majority
-                    else "the request timed out before"
+                before = "before the write was known to be committed"
+                error = OutcomeUnknown(
+                    f"the request timed out {before}: {rejection.cause}"
+                    if rejection.cause
+                    else f"the store lost its majority {before}"
                 )
-                error = OutcomeUnknown(f"{reason} the write was known to be committed")
             pending.delivery.fail(error)
 
 

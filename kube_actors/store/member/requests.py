@@ -5,6 +5,8 @@ watches are served from local state. Without a quorum, writes and linearizable r
 once and pending ones fail; a write's error depends on whether it was already sent.
 """
 
+from collections.abc import Callable
+
 from kube_actors.actor import ActorError, Delivery, Overloaded, Unreachable
 from kube_actors.store.auth import Authorizer, Tokens
 from kube_actors.store.group import AddressBook, Peers, Replica
@@ -55,6 +57,7 @@ class Requests:
         reads: Reads,
         applier: Applier,
         maintenance: Maintenance,
+        is_disk_stalled: Callable[[int], bool],
     ) -> None:
         self._replica = replica
         self._peers = peers
@@ -63,6 +66,7 @@ class Requests:
         self._reads = reads
         self._applier = applier
         self._maintenance = maintenance
+        self._is_disk_stalled = is_disk_stalled
         self._tokens = Tokens()
 
     def on_behalf(self, delivery: Delivery, message: OnBehalf) -> None:
@@ -223,6 +227,17 @@ class Requests:
         self._reads.retry_overdue(now - max(2, config.election_ticks // 2))
 
     def _fail_pending(self, cutoff_tick: int) -> None:
-        reachable, voters = self._peers.answering, self._peers.voters
-        self._proposals.fail_expired(cutoff_tick, reachable, voters)
-        self._reads.fail(cutoff_tick, NoQuorum(reachable, voters))
+        rejection = NoQuorum(self._peers.answering, self._peers.voters, self._cause_of_delay())
+        self._proposals.fail_expired(cutoff_tick, rejection)
+        self._reads.fail(cutoff_tick, rejection)
+
+    def _cause_of_delay(self) -> str:
+        """Say why requests time out although a quorum is reachable; "" if none is."""
+        replica = self._replica
+        if not self._peers.has_quorum:
+            return ""
+        if self._is_disk_stalled(replica.config.election_ticks):
+            return f"store/{replica.number} is waiting for its disk"
+        if not replica.raft.leader:
+            return "the store members respond, but have no leader"
+        return f"the leader store/{replica.raft.leader} is not committing in time"

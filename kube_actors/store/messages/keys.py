@@ -263,12 +263,18 @@ class FutureRevision(ActorError):
 
 @message("store.no_quorum")
 class NoQuorum(ActorError):
-    """Quorum is lost: ``answering`` of ``members`` voters are reachable. Nothing was written."""
+    """No quorum took the request, and nothing was written.
+
+    ``answering`` of ``members`` voters are reachable. If too few is not the reason, ``cause`` is.
+    """
 
     answering: int
     members: int
+    cause: str = ""
 
     def __str__(self) -> str:
+        if self.cause:
+            return f"the store is read-only: {self.cause}; nothing was written"
         return (
             f"the store is read-only: {self.answering} of {self.members} members answer and a "
             "majority is needed; nothing was written"
