@@ -23,6 +23,7 @@ from kube_actors.serialization import make_private_directory, private_opener
 LINE_BYTES_MAX = 16384
 FILE_BYTES_MAX = 10 * 1024 * 1024
 CHUNK_BYTES = 65536
+_UNWRITTEN_BYTES_MAX = 1024 * 1024
 _APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | getattr(os, "O_NOFOLLOW", 0)
 
 
@@ -41,7 +42,11 @@ class Log(Protocol):
 
 
 class LogFile:
-    """Writer of one container's log file; ``ended`` is set once the log is closed."""
+    """Writer of one container's log file; ``ended`` is set once the log is closed.
+
+    The file is open only during a write, because descriptors are shared with the host. If none is
+    free, up to ``_UNWRITTEN_BYTES_MAX`` wait for the next write.
+    """
 
     def __init__(self, path: Path, now: Callable[[], float]) -> None:
         self.path = path
@@ -50,8 +55,9 @@ class LogFile:
         self._now = now
         self._partial: dict[str, bytes] = {}
         make_private_directory(path.parent)
-        self._file = private_opener(path, _APPENDING)
-        self._size = os.fstat(self._file).st_size
+        os.close(private_opener(path, _APPENDING))
+        self._size = path.stat().st_size
+        self._unwritten = b""
         self._changed = anyio.Event()
 
     def write(self, stream: str, data: bytes) -> None:
@@ -79,7 +85,6 @@ class LogFile:
         )
         self._partial.clear()
         self.ended = True
-        os.close(self._file)
         self._wake()
 
     async def wait_changed(self) -> None:
@@ -87,18 +92,26 @@ class LogFile:
         await self._changed.wait()
 
     def _append(self, data: bytes) -> None:
-        if not data:
+        if not (data := self._unwritten + data):
             return
-        if self._size > FILE_BYTES_MAX:
-            self._rotate()
-        os.write(self._file, data)
+        try:
+            if self._size > FILE_BYTES_MAX:
+                self._rotate()
+            file = private_opener(self.path, _APPENDING)
+        except OSError:
+            if len(data) <= _UNWRITTEN_BYTES_MAX:
+                self._unwritten = data
+            return
+        self._unwritten = b""
+        try:
+            os.write(file, data)
+        finally:
+            os.close(file)
         self._size += len(data)
         self._wake()
 
     def _rotate(self) -> None:
-        os.close(self._file)
         self.path.replace(self.path.with_suffix(".log.1"))
-        self._file = private_opener(self.path, _APPENDING)
         self._size = 0
         self.generation += 1
 

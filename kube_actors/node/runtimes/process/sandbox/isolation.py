@@ -100,6 +100,7 @@ class Isolation:
         return frozenset((*_ISOLATED, *(_WITH_USERS if "users" in self.launcher.can else ())))
 
     def close(self) -> None:
-        """Stop the launcher; the containers that it started keep running."""
+        """Stop the launcher and the pause processes."""
         if self.launcher is not None:
             self.launcher.close()
+            self.launcher.cut_lifeline()

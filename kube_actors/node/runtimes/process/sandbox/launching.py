@@ -19,7 +19,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.host import close_on_fork
+from kube_actors.host import close_descriptor, close_on_fork
 from kube_actors.node.runtimes.process.descriptors import (
     memfd_create,
     pidfd_send_signal,
@@ -59,6 +59,7 @@ class Launcher:
         self._opening = anyio.Lock()
         self._ready = False
         self._asking = threading.Lock()
+        self._lifeline = -1
 
     @property
     def running(self) -> bool:
@@ -129,6 +130,24 @@ class Launcher:
         if self._orders is not None:
             self._orders.close()
             self._orders = None
+
+    def cut_lifeline(self) -> None:
+        """End all pause processes, and so their PID namespaces, as our own death would."""
+        if self._lifeline >= 0:
+            close_descriptor(self._lifeline)
+            self._lifeline = -1
+
+    def _lifeline_path(self) -> str:
+        """Return the path of the one pipe on which all pause processes wait for EOF.
+
+        Each opens it anew, so that they share no file status flags.
+        """
+        with self._asking:
+            if self._lifeline < 0:
+                unused, self._lifeline = os.pipe()
+                os.close(unused)
+                close_on_fork(self._lifeline)
+        return f"/proc/self/fd/{self._lifeline}"
 
     def start(
         self,
@@ -222,18 +241,18 @@ class Launcher:
     def _launch(
         self, order: Mapping[str, Any], streams: Streams, beside: Sequence[int]
     ) -> "LaunchedProcess":
+        source = self._lifeline_path() if "holds" in order else os.devnull
         report, told = os.pipe2(os.O_CLOEXEC)
-        nothing = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
         try:
-            stdin = streams.gate if streams.stdin is Stdin.PIPE else nothing
-            given = [streams.gate, told, stdin, streams.out, streams.err, *beside]
-            *forebears, pid = self.ask(order, given)
+            with open(source, "rb", buffering=0) as no_input:
+                stdin = streams.gate if streams.stdin is Stdin.PIPE else no_input.fileno()
+                given = [streams.gate, told, stdin, streams.out, streams.err, *beside]
+                *forebears, pid = self.ask(order, given)
         except BaseException:
             os.close(report)
             raise
         finally:
             os.close(told)
-            os.close(nothing)
         for each in forebears:
             with suppress(ChildProcessError):
                 os.waitpid(each, 0)

@@ -4,10 +4,11 @@ A pause process ("holder") is PID 1 of a PID namespace: when its pipe closes for
 kernel kills everything in there. A container's program is PID 1 of a namespace nested in that one,
 or, with ``shareProcessNamespace``, runs beside the holder. The holder has no files or privileges,
 because a container with ptrace could control it. The IPC and network namespaces outlive containers:
-a descriptor and a path keep them open.
+a path keeps the network open, and between two pause processes a descriptor keeps IPC open.
 """
 
 import os
+import threading
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -41,6 +42,8 @@ class PodNamespaces:
         self._holders: dict[str, ProcessGroup] = {}
         self._inits: dict[str, ProcessGroup] = {}
         self._ipc_descriptor = -1
+        self._ipc_lock = threading.Lock()  # Containers start in a thread, and end on the loop.
+        self._is_closed = False
         self.unwatched: list[ProcessGroup] = []
         assert config.directory is not None
         self.hostname = config.hostname or config.name
@@ -96,6 +99,7 @@ class PodNamespaces:
                 living = target
         else:
             name, living = "", self._living("")
+        self._open_ipc()
         holder, new = (living, None) if living else self._hold(name)
         try:
             # Use the IPC descriptor: a new pause process may still be in the host's namespace.
@@ -108,6 +112,8 @@ class PodNamespaces:
             raise
         if order.get("is_init"):
             group.is_init, self._inits[config.name] = True, group
+        if not config.target:  # The pause process of a target may be ending right now.
+            self._close_ipc()
         return group
 
     def is_alone(self, config: ContainerConfig) -> bool:
@@ -123,15 +129,32 @@ class PodNamespaces:
         """Kill the remaining processes of one container, or by default of the whole pod."""
         for name, holder in list(self._holders.items()):
             if config is None or name == _run(config):
+                with suppress(OSError):
+                    self._open_ipc()
                 holder.kill()
         if config is None:
             self.close()
 
     def close(self) -> None:
         """Release the IPC namespace, so that it is destroyed when its last process exits."""
-        if self._ipc_descriptor >= 0:
-            os.close(self._ipc_descriptor)
-            self._ipc_descriptor = -1
+        self._is_closed = True
+        self._close_ipc()
+
+    def _open_ipc(self) -> None:
+        """Open the IPC namespace through a pause process, if one is alive. Raises OSError."""
+        with self._ipc_lock:
+            if self._is_closed or not self._ipc:
+                return
+            for holder in self._holders.values():
+                if self._ipc_descriptor < 0 <= holder.pidfd:
+                    with suppress(FileNotFoundError, PermissionError, ProcessLookupError):
+                        self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
+
+    def _close_ipc(self) -> None:
+        with self._ipc_lock:
+            if self._ipc_descriptor >= 0:
+                os.close(self._ipc_descriptor)
+                self._ipc_descriptor = -1
 
     def _sysctls(self) -> list[tuple[str, str]]:
         """Return the pod's sysctls, except those for namespaces that it shares with the host."""
@@ -145,7 +168,9 @@ class PodNamespaces:
 
     def _hold(self, name: str) -> tuple[ProcessGroup, LaunchedProcess | None]:
         """Start a pause process; the pod's first creates the IPC namespace and sets sysctls."""
-        is_first = not self._holders
+        # If the pause processes were killed from outside, the IPC namespace has ended with them.
+        has_lost_ipc = bool(self._ipc) and self._ipc_descriptor < 0 and not self._is_closed
+        is_first = not self._holders or has_lost_ipc
         self._empty.mkdir(exist_ok=True)
         order = {
             "holds": str(self._empty),
@@ -159,9 +184,9 @@ class PodNamespaces:
         if order["sysctls"]:
             # Wait for the result: if a failed one counted as first, the next would skip the
             # sysctls.
-            holder, new = self.launcher.start(order, Stdin.PIPE, joined), None
+            holder, new = self.launcher.start(order, Stdin.NOTHING, joined), None
         else:
-            holder, new = self.launcher.begin(order, Stdin.PIPE, joined)
+            holder, new = self.launcher.begin(order, Stdin.NOTHING, joined)
         for end in list(holder.outputs):
             holder.close_output(end)
         self.unwatched.append(holder)
