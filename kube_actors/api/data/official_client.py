@@ -7,7 +7,7 @@ read as text and never imported, which would load several hundred pydantic model
 
 import ast
 import re
-from functools import cache
+from functools import cache, lru_cache
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -21,7 +21,7 @@ _PARAMETER_SOURCE = "node_v1_api.py"
 """A small API module; every resource takes the same list, write and delete parameters."""
 
 
-@cache
+@lru_cache(maxsize=64)
 def descriptions(definition: str) -> dict[str, str]:
     """Return the descriptions of a definition's fields; the key ``""`` describes the definition.
 
@@ -80,4 +80,4 @@ def _read(path: Path | None) -> str:
 
 
 def _literal(text: str) -> str:
-    return str(ast.literal_eval(text))
+    return str(ast.literal_eval(text)) if "\\" in text else text[1:-1]

@@ -5,6 +5,6 @@ ones. ``paths`` and ``schemas`` build the two main parts of a document.
 """
 
 from kube_actors.api.openapi import documents
-from kube_actors.api.openapi.swagger import swagger
+from kube_actors.api.openapi.swagger import additions, builtin_pieces, swagger
 
-__all__ = ["documents", "swagger"]
+__all__ = ["additions", "builtin_pieces", "documents", "swagger"]

@@ -2,10 +2,11 @@
 
 They contain what kubectl needs for explain, apply, diff and validation: schemas with their
 Kubernetes extensions, and operations with their kind and parameters. Documents are built on demand
-and cached as bytes; the index does not need them to be built.
+and cached compressed; the index does not need them to be built.
 """
 
 import hashlib
+import zlib
 from functools import lru_cache
 from typing import Any
 
@@ -55,10 +56,14 @@ def _digest(members: tuple[Kind, ...]) -> str:
 def document(kinds: Kinds, group: str, version: str) -> bytes | None:
     """Return the JSON body of ``/openapi/v3/<root path>``, None if it is not served."""
     members = kinds.in_group_version(group, version)
-    return _document(members) if members else None
+    return zlib.decompress(_compressed(members)) if members else None
 
 
 @lru_cache(maxsize=64)
+def _compressed(members: tuple[Kind, ...]) -> bytes:
+    return zlib.compress(_document(members))
+
+
 def _document(members: tuple[Kind, ...]) -> bytes:
     paths: Document = {}
     for kind in members:

@@ -5,8 +5,11 @@ schemas that v2 cannot express are omitted, as in apiextensions-apiserver
 (``ToStructuralOpenAPIV2``): its clients would otherwise reject valid objects.
 """
 
-from collections.abc import Iterable, Mapping
+import zlib
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache, lru_cache
+from io import BytesIO
+from itertools import islice
 from typing import Any
 
 import orjson
@@ -36,6 +39,8 @@ _INFO_SCHEMA = {
     "required": _INFO_FIELDS.split(),
     "properties": {name: {"type": "string"} for name in _INFO_FIELDS.split()},
 }
+_HEAD: Document = {"swagger": "2.0", "info": {"title": TITLE, "version": VERSION}}
+_SCHEMAS_PER_PIECE = 20
 _SECURITY = (
     b'"securityDefinitions":{"BearerToken":{"type":"apiKey","name":"authorization","in":"header"}},'
     b'"security":[{"BearerToken":[]}]'
@@ -44,43 +49,72 @@ _PRODUCED = ("application/json", "application/yaml", "application/vnd.kubernetes
 
 
 def swagger(kinds: Kinds, others: tuple[bytes, ...] = ()) -> bytes:
-    """Return the JSON body of ``/openapi/v2`` (several MB), cached until the kinds change.
+    """Return the JSON body of ``/openapi/v2`` (several MB).
 
     ``others`` are JSON documents whose ``paths`` and ``definitions`` are merged in; on a name clash
     the local entry wins.
     """
-    return _swagger(tuple(kind for kind in kinds.all() if kind.definition is not None), others)
+    body = BytesIO()
+    body.write(orjson.dumps(_HEAD)[:-1])
+    for part, added in additions(kinds, others).items():
+        body.write(b',"%b":{' % part.encode())
+        for index, packed in enumerate(_builtin()[0][part]):
+            body.writelines((b"," if index else b"", zlib.decompress(packed)))
+        body.write(b"}" if added == b"{}" else b"," + added[1:])
+    body.write(b",%b}" % _SECURITY)
+    return body.getvalue()
+
+
+def additions(kinds: Kinds, others: tuple[bytes, ...]) -> Mapping[str, bytes]:
+    """Return the ``paths`` and ``definitions`` that are not built in, each as a JSON object."""
+    return _additions(tuple(kind for kind in kinds.all() if kind.definition is not None), others)
 
 
 @lru_cache(maxsize=1)
-def _swagger(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> bytes:
+def _additions(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> Mapping[str, bytes]:
     own = {openapi_schemas.component_name(kind) for kind in custom}
     own |= {f"{name}List" for name in own}
     schemas = openapi_schemas.components(custom).items() if custom else ()
     definitions = {name: _custom(found) for name, found in schemas if name in own}
-    builtin_paths, builtin_definitions, known = _builtin()
-    paths = _paths(custom)
+    parts = {"paths": _paths(custom), "definitions": definitions}
+    _, known = _builtin()
     for other in map(orjson.loads, others):
-        for part, ours in (("paths", paths), ("definitions", definitions)):
+        for part, ours in parts.items():
             for name in other[part]:
                 if name not in known:
                     ours.setdefault(name, other[part][name])
-    return b'{"swagger":"2.0","info":%b,"paths":%b,"definitions":%b,%b}' % (
-        orjson.dumps({"title": TITLE, "version": VERSION}),
-        _joined(builtin_paths, orjson.dumps(paths)),
-        _joined(builtin_definitions, orjson.dumps(definitions)),
-        _SECURITY,
-    )
+    return {part: orjson.dumps(ours) for part, ours in parts.items()}
+
+
+def builtin_pieces() -> Iterator[Document]:
+    """Yield small documents whose union describes the built-in kinds.
+
+    As one tree that takes tens of MB, which the process would not get back.
+    """
+    empty: Document = {"paths": {}, "definitions": {}}
+    yield _HEAD | empty
+    for part, pieces in _builtin()[0].items():
+        for packed in pieces:
+            yield empty | {part: orjson.loads(b"{%b}" % zlib.decompress(packed))}
 
 
 @cache
-def _builtin() -> tuple[bytes, bytes, frozenset[str]]:
-    """Return the paths and the definitions of the built-in kinds as JSON, and their names."""
-    paths = _discovery_pages() | _paths(BUILTIN.all())
+def _builtin() -> tuple[dict[str, list[bytes]], frozenset[str]]:
+    """Return the built-in paths and definitions as compressed JSON members, and their names."""
+    names: set[str] = set()
+
+    def pack(members: Document) -> bytes:
+        names.update(members)
+        return zlib.compress(orjson.dumps(members)[1:-1])
+
+    paths = [pack(_discovery_pages()), *(pack(_paths([kind])) for kind in BUILTIN.all())]
     schemas = openapi_schemas.components(BUILTIN.all(), also=(*_ABOUT_GROUPS, WATCH_EVENT))
-    definitions = {name: _schema(schema) for name, schema in schemas.items()}
-    definitions[_INFO] = _INFO_SCHEMA
-    return orjson.dumps(paths), orjson.dumps(definitions), frozenset((*paths, *definitions))
+    remaining = iter(schemas.items())
+    definitions = []
+    while batch := {name: _schema(each) for name, each in islice(remaining, _SCHEMAS_PER_PIECE)}:
+        definitions.append(pack(batch))
+    definitions.append(pack({_INFO: _INFO_SCHEMA}))
+    return {"paths": paths, "definitions": definitions}, frozenset(names)
 
 
 def _discovery_pages() -> Document:
@@ -116,11 +150,6 @@ def _page(tag: str, name: str, schema: str, said: str) -> Document:
         "responses": {"200": answer},
     }
     return {"get": operation}
-
-
-def _joined(first: bytes, second: bytes) -> bytes:
-    """Merge two serialized JSON objects; the first must not be empty."""
-    return first if second == b"{}" else b"%b,%b" % (first[:-1], second[1:])
 
 
 def _paths(kinds: Iterable[Kind]) -> Document:

@@ -1,15 +1,17 @@
 """Discovery and OpenAPI endpoints, built from the ``api`` package's registry of kinds."""
 
+import zlib
 from contextlib import suppress
 from functools import cache, lru_cache, partial
+from io import BytesIO
 from typing import Any
 
 import anyio
 import orjson
 
-from kube_actors.api import BUILTIN, Kinds, discovery, errors, with_port
+from kube_actors.api import Kinds, discovery, errors, with_port
+from kube_actors.api.openapi import additions, builtin_pieces, swagger
 from kube_actors.api.openapi import documents as openapi
-from kube_actors.api.openapi import swagger
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.aggregation import Remote, part_below
 from kube_actors.apiserver.request import (
@@ -103,7 +105,6 @@ _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
 _PATIENCE_S = 5.0
 _FRESH_S = 60.0
 """How long extension API servers' documents are cached, as in kube-aggregator."""
-_PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 
@@ -145,8 +146,13 @@ def _parts(others: dict[str, bytes]) -> tuple[bytes, ...]:
 
 
 def _v2(kinds: Kinds, parts: tuple[bytes, ...], *, binary: bool) -> bytes:
-    found = swagger(kinds, parts)
-    return _binary(found) if binary else found
+    if not binary:
+        return swagger(kinds, parts)
+    # Concatenated protobuf messages merge.
+    body = BytesIO()
+    body.writelines(map(zlib.decompress, _builtin_protobuf()))
+    body.write(_added_protobuf(**additions(kinds, parts)))
+    return body.getvalue()
 
 
 def _usable(path: str, body: bytes) -> bytes:
@@ -160,26 +166,13 @@ def _usable(path: str, body: bytes) -> bytes:
 
 
 @lru_cache(maxsize=1)
-def _binary(document: bytes) -> bytes:
-    """Encode the OpenAPI v2 document as protobuf.
-
-    The part for built-in kinds is encoded only once. The rest is appended to it, since concatenated
-    protobuf messages merge.
-    """
-    builtin, known = _builtin_binary()
-    whole = orjson.loads(document)
-    custom = {
-        part: {name: each for name, each in whole[part].items() if name not in known}
-        for part in _PARTS
-    }
-    return builtin + protobuf.encode_openapi(custom)
+def _added_protobuf(**parts: bytes) -> bytes:
+    return protobuf.encode_openapi({part: orjson.loads(body) for part, body in parts.items()})
 
 
 @cache
-def _builtin_binary() -> tuple[bytes, frozenset[str]]:
-    document = orjson.loads(swagger(BUILTIN))
-    known = frozenset(name for part in _PARTS for name in document[part])
-    return protobuf.encode_openapi(document), known
+def _builtin_protobuf() -> list[bytes]:
+    return [zlib.compress(protobuf.encode_openapi(piece)) for piece in builtin_pieces()]
 
 
 async def openapi_document(server: Server, request: Request) -> ApiServerResponse:
@@ -193,9 +186,11 @@ async def openapi_document(server: Server, request: Request) -> ApiServerRespons
     parts = request.path.strip("/").split("/")[2:]
     document = None
     if len(parts) == 2 and parts[0] == "api":
-        document = openapi.document(server.kinds, "", parts[1])
+        document = await server.side_thread.run(
+            partial(openapi.document, server.kinds, "", parts[1])
+        )
     elif len(parts) == 3 and parts[0] == "apis":
-        document = openapi.document(server.kinds, parts[1], parts[2])
+        document = await server.side_thread.run(partial(openapi.document, server.kinds, *parts[1:]))
     if document is None:
         raise errors.no_such_path()
     headers = (("cache-control", "public, immutable"),) if request.query.has("hash") else ()
