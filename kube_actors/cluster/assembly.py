@@ -21,7 +21,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.loop import HostClock, serving
+from kube_actors.actor.loop import HostClock, run_in_thread_or_inline, serving
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.auth import server_context
@@ -57,6 +57,7 @@ from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
+from kube_actors.serialization import remove_tree
 from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
@@ -132,6 +133,10 @@ class Assembly(Lifecycle):
                 ) as url:
                     self.url = url or self.url
                     yield self
+            if self.config.data_dir is None:
+                # Nearly all of the temporary directory: on the loop, this could take seconds.
+                for roots in list(self._files.glob("nodes/*/pods/*/containers")):
+                    await run_in_thread_or_inline(partial(remove_tree, roots.parent))
 
     @asynccontextmanager
     async def _serving(self, listener: Any, host: str, port: int) -> AsyncIterator[None]:

@@ -15,6 +15,8 @@ from contextlib import AbstractContextManager, contextmanager
 from kube_actors.host import on_fork
 
 _SERVING_THRESHOLD, _SHORT_PAUSE_THRESHOLD, _GROWING_THRESHOLD = 5_000, 10_000, 200_000
+_DEFAULT_OLDER, _SHORT_MIDDLE = (10, 10), (0, 65)
+"""The older generations' thresholds. Ours shrink the middle one; full collections stay rare."""
 _OBJECTS_PER_REQUEST = 300
 """Generous estimate of the number of live objects per in-flight request."""
 BLOCKS_MIN = 1_000_000
@@ -29,21 +31,25 @@ def short_collections() -> Iterator[None]:
     """
     collector = _Collector()
     gc.callbacks.append(collector.on_collection)
-    young, middle, _ = gc.get_threshold()
+    young, *older = gc.get_threshold()
     # Nothing is frozen until the first full collection, so make that happen soon.
-    gc.set_threshold(young, 0)
+    gc.set_threshold(young, 0, *(_DEFAULT_OLDER if tuple(older) == _SHORT_MIDDLE else older)[1:])
     try:
         with _THRESHOLD.at_least(_SHORT_PAUSE_THRESHOLD):
             yield
     finally:
-        gc.set_threshold(gc.get_threshold()[0], middle)
+        gc.set_threshold(gc.get_threshold()[0], *older)
         gc.callbacks.remove(collector.on_collection)
         gc.unfreeze()
 
 
-def growing() -> AbstractContextManager[None]:
+@contextmanager
+def growing() -> Iterator[None]:
     """Make garbage collection rare in a ``with`` block that creates many long-lived objects."""
-    return _THRESHOLD.at_least(_GROWING_THRESHOLD)
+    with _THRESHOLD.at_least(_GROWING_THRESHOLD):
+        yield
+        if gc.isenabled() and gc.get_threshold()[1:] == _SHORT_MIDDLE:
+            gc.collect(1)  # Otherwise they are scanned twice, the second time while serving.
 
 
 def serving(at_once: int = 0) -> AbstractContextManager[None]:
@@ -60,6 +66,7 @@ class _Threshold:
     """Sets the GC threshold to the highest value that any thread currently requests.
 
     The threshold that the process already had is kept if it is higher, or if it is 0 (GC is off).
+    Those of the older generations are changed only if they are Python's defaults.
     """
 
     def __init__(self) -> None:
@@ -86,7 +93,10 @@ class _Threshold:
                 self._baseline = current  # Other code has set the threshold.
             update(threshold)
             self._applied = max((self._baseline, *self._requested)) if self._baseline else 0
-            gc.set_threshold(self._applied)
+            older = gc.get_threshold()[1:]
+            if older in (_DEFAULT_OLDER, _SHORT_MIDDLE):
+                older = _SHORT_MIDDLE if self._requested and self._applied else _DEFAULT_OLDER
+            gc.set_threshold(self._applied, *older)
 
 
 _THRESHOLD = _Threshold()

@@ -10,6 +10,7 @@ from attrs import evolve
 
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
+from kube_actors.serialization import remove_tree
 
 _APPLETS: Final = "/.kube-actors/applets"
 _LIST_S_MAX: Final = 10.0
@@ -27,20 +28,22 @@ def _missing_applets() -> dict[str, str]:
     return {name: program for name in names.split() if "/" not in name and not shutil.which(name)}
 
 
-def add_applets(
-    image: Image, config: ContainerConfig, own: Path, path: str, *, has_namespaces: bool
-) -> tuple[Image, ContainerConfig]:
-    """Put links to the applets into the directory ``own``, and that at the end of ``path``.
-
-    Raises OSError.
-    """
-    if not (applets := _missing_applets()):
-        return image, config
-    own.mkdir(parents=True, exist_ok=True)
+def link_applets(node_dir: Path) -> None:
+    """Make the links to the applets, which the node's containers share. Raises OSError."""
+    remove_tree(own := node_dir / "applets")
+    own.mkdir()
     own.chmod(0o755)
-    for name, program in applets.items():
-        if not (own / name).is_symlink():
-            (own / name).symlink_to(program)
+    for name, program in _missing_applets().items():
+        (own / name).symlink_to(program)
+
+
+def add_applets(
+    image: Image, config: ContainerConfig, node_dir: Path, path: str, *, has_namespaces: bool
+) -> tuple[Image, ContainerConfig]:
+    """Put the directory that ``link_applets`` has made at the end of ``path``."""
+    if not _missing_applets():
+        return image, config
+    own = node_dir / "applets"
     if has_namespaces:
         config = evolve(config, managed=(Mount(_APPLETS, own, True), *config.managed))
     return evolve(image, env={"PATH": f"{path}:{_APPLETS if has_namespaces else own}"}), config

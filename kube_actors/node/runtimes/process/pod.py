@@ -21,6 +21,7 @@ from kube_actors.node.images import (
     resolve_user,
     script_directories,
 )
+from kube_actors.node.runtimes.process.applets import add_applets
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.sandbox import (
@@ -123,13 +124,11 @@ class ProcessPod:
             if isinstance(image, PythonImage):
                 image, config = self._python(image, config, digest)
             place = self._place(config, image, stored)
-            made = ProcessContainer(
+            return ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
             )
         except (OSError, BadImage) as error:
             raise RuntimeRefused("CreateContainerError", str(error)) from error
-        self.containers.append(made)
-        return made
 
     def kill(self) -> None:
         """Kill all of the pod's processes at once; exits are recorded when they are reaped."""
@@ -198,11 +197,8 @@ class ProcessPod:
         return prepare(server, entry, config, own, surroundings)
 
     def _applets(self, image: Image, config: ContainerConfig) -> tuple[Image, ContainerConfig]:
-        from kube_actors.node.runtimes.process.applets import add_applets
-
-        assert self.config.directory is not None
-        own, path = self.config.directory / "applets", self._env()["PATH"]
-        return add_applets(image, config, own, path, has_namespaces=self.namespaces is not None)
+        path, has_namespaces = self._env()["PATH"], self.namespaces is not None
+        return add_applets(image, config, self.node_dir, path, has_namespaces=has_namespaces)
 
     def _place(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None

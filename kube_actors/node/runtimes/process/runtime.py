@@ -21,6 +21,7 @@ from kube_actors.actor.loop import run_in_thread
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.capabilities import PodClock
+from kube_actors.node.runtimes.process.applets import link_applets
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
@@ -108,8 +109,9 @@ class ProcessRuntime:
         self.list_images = self._pulls.held
         self._cgroups = find_parents()
         self._watch, self._stragglers = GroupWatch(), Stragglers()
-        # Many threads that delete files at once would starve the event loop of the GIL.
+        # Many threads that create or delete files at once would starve the event loop of the GIL.
         self._deleting = anyio.CapacityLimiter(1)
+        self._creating, self._has_applets = anyio.CapacityLimiter(1), False
         self._closed = self._paused = self._lost_power = False
         self._paused_pods: frozenset[str] = frozenset()
         self._clocks = PodClocks(self._pods.values, self._is_paused)
@@ -285,9 +287,20 @@ class ProcessRuntime:
         pod = self._pods.get(config.pod_uid)
         if pod is None or pod.status.state is not SandboxState.READY:
             raise RuntimeRefused("CreateContainerError", "the pod's sandbox is not ready")
-        container = pod.create(config, self.catalogue, self._cgroups, now, self._now)
+        with anyio.CancelScope(shield=True):
+            container = await run_in_thread(self._create, pod, config, now, limiter=self._creating)
+        pod.containers.append(container)
         self._containers[container.status.id] = container
         return container.status.id
+
+    def _create(self, pod: ProcessPod, config: ContainerConfig, now: float) -> ProcessContainer:
+        if not self._has_applets and self.catalogue.is_busybox(config.image):
+            try:
+                link_applets(self.root_dir)
+            except OSError as error:
+                raise RuntimeRefused("CreateContainerError", str(error)) from error
+            self._has_applets = True
+        return pod.create(config, self.catalogue, self._cgroups, now, self._now)
 
     async def start_container(self, container_id: str, now: float) -> None:
         """Start the container's process.

@@ -2,59 +2,47 @@
 
 import os
 from collections.abc import Mapping
-from typing import NamedTuple
+from contextlib import suppress
 
 from kube_actors.node.runtimes.protocol import ContainerStats
-
-
-class _Process(NamedTuple):
-    parent: int
-    session: int
-    ticks: int
-    pages: int
-    threads: int
 
 
 def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
     """Sum CPU time and resident memory for each process tree; ``leaders`` maps names to root PIDs.
 
-    A process counts for its session leader, or else for its nearest ancestor in ``leaders``. Its
-    CPU time includes that of its exited children. /proc is scanned once for all trees.
+    A tree is its leader's session, with all descendants. A process's CPU time includes that of its
+    exited children. This runs on the event loop, so it reads no file of any other process.
     """
-    processes = _processes()
-    names = {pid: name for name, pid in leaders.items() if pid in processes}
-    sums = {name: [0, 0, 0] for name in names.values()}
-    for pid, process in processes.items():
-        above = process.session if process.session in names else pid
-        while above not in names and above in processes:
-            above = processes[above].parent
-        if above in names:
-            total = sums[names[above]]
-            total[0] += process.ticks
-            total[1] += process.pages
-            total[2] += process.threads
-    tick_s, page_bytes = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
-    return {
-        name: ContainerStats(ticks * tick_s, pages * page_bytes, threads)
-        for name, (ticks, pages, threads) in sums.items()
-    }
+    sessions = {pid: {pid} for pid in leaders.values()}
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with suppress(OSError):
+            if (session := os.getsid(pid)) in sessions:
+                sessions[session].add(pid)
+    sums = {name: _sum_with_descendants(sessions[pid]) for name, pid in leaders.items()}
+    return {name: stats for name, stats in sums.items() if stats.tasks}
 
 
-def _processes() -> dict[int, _Process]:
-    found, has_session = {}, os.getsid(0) != 0
-    for entry in os.listdir("/proc"):
-        if entry.isdigit():
-            try:
-                if has_session and not os.getsid(int(entry)):
-                    continue  # The kernel's threads, which are most entries, have no session.
-                with open(f"/proc/{entry}/stat", "rb", buffering=0) as file:
-                    text = file.read(4096)
-            except OSError:
-                continue  # it has just ended
-            # See proc(5): the name, in parentheses, may hold anything.
-            fields = text.rpartition(b")")[2].split(None, 22)
-            ticks = sum(map(int, fields[11:15]))
-            found[int(entry)] = _Process(
-                int(fields[1]), int(fields[3]), ticks, int(fields[21]), int(fields[17])
-            )
-    return found
+def _sum_with_descendants(pids: set[int]) -> ContainerStats:
+    ticks = pages = threads = 0
+    unread = list(pids)
+    for pid in unread:
+        # See proc(5): the name, in parentheses, may hold anything.
+        if not (fields := _read(f"/proc/{pid}/stat").rpartition(b")")[2].split(None, 22)):
+            continue
+        ticks += sum(map(int, fields[11:15]))
+        pages += int(fields[21])
+        threads += int(fields[17])
+        with suppress(OSError):
+            for thread in [str(pid)] if fields[17] == b"1" else os.listdir(f"/proc/{pid}/task"):
+                children = set(map(int, _read(f"/proc/{pid}/task/{thread}/children").split()))
+                unread += children - pids
+                pids |= children
+    cpu_s = ticks / os.sysconf("SC_CLK_TCK")
+    return ContainerStats(cpu_s, pages * os.sysconf("SC_PAGE_SIZE"), threads)
+
+
+def _read(path: str) -> bytes:
+    """Read a file of /proc; that of a process which has just ended is empty."""
+    with suppress(OSError), open(path, "rb", buffering=0) as file:
+        return file.read()
+    return b""
