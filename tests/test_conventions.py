@@ -409,3 +409,16 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
 def test_nothing_is_called_that_some_builds_of_python_lack() -> None:
     lacking = re.compile(r"\b(os|signal)\.(pidfd_|memfd_|setns|unshare|copy_file_range)|setsid=")
     assert not [path for path in LIBRARY if lacking.search(path.read_text(encoding="utf-8"))]
+
+
+def test_nothing_waits_for_a_thread_of_the_hosts_pools() -> None:
+    """Use ``run_in_thread``, ``resolve``, ``listen_tcp`` and the project's ``connect_tcp``."""
+    pooled = re.compile(
+        r"(to_thread(\.run_sync)?|run_in_executor)[(,]|to_thread import"
+        r"|anyio\.(Path|open_file|get\w+info|create_\w+_(listener|socket))\("
+    )
+    embedded = (path for path in LIBRARY if not {"cli", "simulation", "shim"} & set(path.parts))
+    assert {relative(path) for path in embedded if pooled.search(path.read_text("utf-8"))} == {
+        "kube_actors/actor/loop/threads.py",
+        "kube_actors/controllers/custom/controller.py",  # It has a limiter of its own.
+    }

@@ -181,19 +181,24 @@ class _BackgroundContext:
             raise self._error
 
     async def _run(self) -> None:
+        exits = (anyio.get_cancelled_exc_class(), GeneratorExit, KeyboardInterrupt, SystemExit)
         try:
             with self._scope:
                 async with self._block:
                     self._begun.set()
                     await self._leave.wait()
-        except* (anyio.get_cancelled_exc_class(), GeneratorExit, KeyboardInterrupt, SystemExit):
-            # A loop that ends cancels it, and that must go on.
-            raise
-        except* BaseException as group:
-            # Raised in whoever starts or stops it: nobody else waits for this task.
-            self._error = unwrap_single(group)
-            if self._begun.is_set() and not self._leave.is_set():
-                self._failed()
+        except BaseException as error:
+            is_group = isinstance(error, BaseExceptionGroup)
+            group: Any = error if is_group else BaseExceptionGroup("", [error])
+            ending, failures = group.split(exits)
+            if failures:
+                # Raised in whoever starts or stops it: nobody else waits for this task.
+                self._error = unwrap_single(failures)
+                if self._begun.is_set() and not self._leave.is_set():
+                    self._failed()
+            if ending:
+                # A loop that ends cancels it, and asyncio recognises that only outside a group.
+                raise unwrap_single(ending) from None
         finally:
             self._ended()
 

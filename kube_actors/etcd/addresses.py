@@ -87,7 +87,7 @@ class ReloadingDial:
     def __init__(
         self, authority: str | Path | None, certificate: str | Path | None, key: str | Path | None
     ) -> None:
-        self._files = (authority, certificate, key)
+        self._files = [file and Path(file).absolute() for file in (authority, certificate, key)]
         self._loaded = self._contents()
         self._reloaded: ssl.SSLContext | None = None
 

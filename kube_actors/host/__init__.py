@@ -29,9 +29,11 @@ from kube_actors.host.forking import (
 from kube_actors.host.listeners import Listener, find_listeners
 from kube_actors.host.locks import lock_file, unlock_file
 from kube_actors.host.resources import (
+    blocking_socket_pair,
     descriptors_max,
     has_posix_processes,
     is_readable,
+    new_epoll,
     peak_memory_bytes,
     runs_processes,
 )
@@ -66,6 +68,7 @@ __all__ = [
     "Listener",
     "ReportingCommand",
     "allocate",
+    "blocking_socket_pair",
     "close_descriptor",
     "close_on_fork",
     "descriptors_max",
@@ -77,6 +80,7 @@ __all__ = [
     "is_readable",
     "keep_on_fork",
     "lock_file",
+    "new_epoll",
     "on_fork",
     "open_file",
     "peak_memory_bytes",

@@ -2,7 +2,10 @@
 
 import os
 import select
+import socket
 import sys
+from importlib.util import module_from_spec
+from typing import Any, cast
 
 from kube_actors.host.modules import optional_module
 
@@ -37,6 +40,23 @@ def is_readable(descriptor: int) -> bool:
     return bool(poller.poll(0))
 
 
+def blocking_socket_pair(kind: int = socket.SOCK_STREAM) -> tuple[socket.socket, socket.socket]:
+    """Create a channel to a helper process, whatever ``socket.setdefaulttimeout`` has set."""
+    pair = socket.socketpair(type=kind)
+    for end in pair:
+        end.setblocking(True)
+    return pair
+
+
+def new_epoll() -> "select.epoll":
+    """Create an epoll object, even if gevent has removed the class from ``select``."""
+    module: Any = select
+    if not hasattr(module, "epoll"):
+        module = module_from_spec(spec := module.__spec__)
+        spec.loader.exec_module(module)
+    return cast("select.epoll", module.epoll())
+
+
 def has_posix_processes() -> bool:
     """Check whether this platform has ``fork`` and process groups, which Windows lacks."""
     return hasattr(os, "fork") and hasattr(os, "killpg")
@@ -44,4 +64,4 @@ def has_posix_processes() -> bool:
 
 def runs_processes() -> bool:
     """Check whether this platform can run pods as real processes, which requires Linux."""
-    return sys.platform == "linux" and resource is not None and hasattr(select, "epoll")
+    return sys.platform == "linux" and resource is not None and hasattr(select, "EPOLLIN")

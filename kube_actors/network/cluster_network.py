@@ -16,7 +16,7 @@ import anyio
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import stacked
-from kube_actors.host import close_on_fork
+from kube_actors.host import blocking_socket_pair, close_on_fork
 from kube_actors.network.routes import HOMES, ROUTES
 from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
@@ -48,7 +48,7 @@ class ClusterNetwork:
         self._homes: dict[int, str] = {}
         self._services: tuple[str, Sequence[int]] = ("", ())
         self._silent: set[int] = set()
-        self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._orders, theirs = blocking_socket_pair(socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
         self._orders.settimeout(_ANSWER_S_MAX)
         with theirs:

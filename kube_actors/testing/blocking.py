@@ -4,9 +4,10 @@ For tests that drive kubectl, the official Python client or any other program th
 Every call blocks, and raises the same exceptions as its async counterpart.
 """
 
+import atexit
 import os
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -38,6 +39,17 @@ P = ParamSpec("P")
 T = TypeVar("T")
 Backend = Literal["asyncio", "trio"]
 _CLIENT_ONLY = {*dir(Client), "kinds", "namespace", "transport"} - {*dir(Cluster), "actor"}
+_running: dict["BlockingCluster", None] = {}
+
+
+# Registered at import, so that it runs after the exit handlers that still use a cluster.
+@atexit.register
+def _stop_at_exit() -> None:
+    """Stop the clusters of a host that has no shutdown hook, such as Streamlit."""
+    with ExitStack() as stops:
+        for cluster in list(_running):
+            stops.callback(setattr, cluster, "_is_past_exit", True)
+            stops.callback(cluster.stop)
 
 
 class BlockingCluster(BlockingVerbs):
@@ -90,6 +102,7 @@ class BlockingCluster(BlockingVerbs):
         self._loop: BlockingPortal | None = None
         self._baseline: Baseline | None = None
         self._process = os.getpid()
+        self._is_past_exit = False
         self.broken = False
         """True once a fault has been injected by any means; recovery may take time."""
         self.faults = BlockingFaults(self)
@@ -125,15 +138,18 @@ class BlockingCluster(BlockingVerbs):
             self._end()
             raise
         self.cluster.faults.listeners.append(self._fault_changed)
+        _running[self] = None
         return self
 
     def stop(self) -> None:
         """Stop the cluster and its thread. Does nothing in a forked child.
 
+        The interpreter's exit calls this if the program has not.
+
         Raises:
             NotRunning: The cluster is not running.
         """
-        if self._loop is not None and os.getpid() != self._process:
+        if self._is_past_exit or (self._loop is not None and os.getpid() != self._process):
             return
         try:
             self.run(self.cluster.stop)
@@ -141,6 +157,7 @@ class BlockingCluster(BlockingVerbs):
             self._end()
 
     def _end(self) -> None:
+        _running.pop(self, None)
         thread, self._thread, self._loop = self._thread, None, None
         self._baseline = None
         if thread is not None:

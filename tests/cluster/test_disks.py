@@ -7,7 +7,7 @@ from pathlib import Path
 import anyio
 import pytest
 
-from kube_actors import Cluster
+from kube_actors import Cluster, StatusError
 from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
 from kube_actors.cluster.disks import StoreDisks
@@ -96,3 +96,11 @@ async def test_a_directory_of_yesterday_is_refused_once_and_named(
         assert trouble.startswith(f"store/{place}: store/")
         assert "this disk is an outdated copy" in trouble
         assert caplog.messages.count(f"{trouble}; this member stays down") == 1
+
+
+async def test_a_write_that_waits_for_a_stalled_disk_names_the_disk() -> None:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
+        cluster.faults.disk_slow("master/1", 600)
+        for _ in ("reaches the log", "waits behind the first"):
+            with pytest.raises(StatusError, match="store/1 is waiting for its disk"):
+                await cluster.client.apply("{apiVersion: v1, kind: Secret, metadata: {name: a}}")

@@ -15,7 +15,7 @@ _RESOURCE_BY_ERRNO = {
     errno.EMFILE: DESCRIPTORS,
     errno.ENFILE: DESCRIPTORS,
 }
-_NO_THREAD = "can't start new thread"
+_NO_THREAD = ("can't start new thread", "can't create new thread")
 """Matched by message, because Python has no exception class for this error."""
 _NO_BUFFER = "Not enough memory to allocate buffer"
 """orjson's out-of-memory message, which it reports as a parse error."""
@@ -69,7 +69,7 @@ def _exhausted_resource(error: BaseException | None) -> str:
             return MEMORY
         if isinstance(error, OSError) and error.errno in _RESOURCE_BY_ERRNO:
             return _RESOURCE_BY_ERRNO[error.errno]
-        if isinstance(error, RuntimeError) and _NO_THREAD in str(error):
+        if isinstance(error, RuntimeError) and any(text in str(error) for text in _NO_THREAD):
             return THREADS
         first_in_group = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
         error = first_in_group or error.__cause__

@@ -68,6 +68,7 @@ class Session:
         close_on_fork(self._channel).settimeout(None)
         self._pid, self._asking = os.getpid(), threading.Lock()
         with theirs:
+            theirs.settimeout(None)
             self._tracer = subprocess.Popen(
                 _helper("tracer", str(theirs.fileno())),
                 stdin=subprocess.DEVNULL,

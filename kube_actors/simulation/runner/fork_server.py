@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from kube_actors.cluster import fork_with_loop
+from kube_actors.host import blocking_socket_pair
 
 
 class ForkServer:
@@ -56,6 +57,7 @@ class ForkServer:
             if not descriptors:
                 self.exit()
             client = socket.socket(fileno=descriptors[0])
+            client.setblocking(True)
             exited = {pid for pid in self._children if os.waitpid(pid, os.WNOHANG)[0]}
             self._children -= exited
             if self._fork([control]):
@@ -110,7 +112,7 @@ class ForkServer:
 
 def ask(control: socket.socket, request: object) -> Any:
     """Have a server fork for ``request``, and return the reply, or None if none comes."""
-    client_end, server_end = socket.socketpair()
+    client_end, server_end = blocking_socket_pair()
     with client_end, suppress(OSError, EOFError, pickle.UnpicklingError):
         with server_end:
             socket.send_fds(control, [b"f"], [server_end.fileno()])

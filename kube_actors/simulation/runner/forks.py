@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Generic, Self, TypeVar
 
 from kube_actors._base.worker_threads import idle_shared_workers
+from kube_actors.host import blocking_socket_pair
 from kube_actors.simulation.runner.cluster_run import ClusterRun
 from kube_actors.simulation.runner.fork_server import ForkServer, ask
 
@@ -87,7 +88,7 @@ class Forks(Generic[R]):
         server_ends: dict[int, socket.socket] = {}
         try:
             for point in self._points:
-                self._controls[point], server_ends[point] = socket.socketpair()
+                self._controls[point], server_ends[point] = blocking_socket_pair()
             sys.stdout.flush()
             # Python 3.12 warns of any thread, also of the one that ``can_fork`` allows.
             with warnings.catch_warnings(action="ignore", category=DeprecationWarning):

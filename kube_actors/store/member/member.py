@@ -247,9 +247,7 @@ class Member:
         self.maintenance = Maintenance(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
         )
-        self.requests = Requests(
-            replica, peers, addresses, *request_queues, self.maintenance, self.writer.is_stalled
-        )
+        self.requests = Requests(replica, peers, addresses, *request_queues, self.maintenance)
         self.proposer = Proposer(replica, peers, addresses, *request_queues, self.writer)
         self.quiescence = Quiescence(replica, peers, addresses, self.handshakes, self._is_idle)
         self.ticker = self._build_ticker()
@@ -268,7 +266,7 @@ class Member:
             self.maintenance.tick,
             self.transfers.tick,
             self.handshakes.end_bootstrap,
-            self.requests.tick,
+            lambda: self.requests.tick(self.writer.is_stalled(self.replica.config.election_ticks)),
             self.proposer.tick,
             lambda: self.applier.tick(self.peers.ticks),
             self._measure_history,

@@ -5,8 +5,6 @@ watches are served from local state. Without a quorum, writes and linearizable r
 once and pending ones fail; a write's error depends on whether it was already sent.
 """
 
-from collections.abc import Callable
-
 from kube_actors.actor import ActorError, Delivery, Overloaded, Unreachable
 from kube_actors.store.auth import Authorizer, Tokens
 from kube_actors.store.group import AddressBook, Peers, Replica
@@ -57,7 +55,6 @@ class Requests:
         reads: Reads,
         applier: Applier,
         maintenance: Maintenance,
-        is_disk_stalled: Callable[[int], bool],
     ) -> None:
         self._replica = replica
         self._peers = peers
@@ -66,7 +63,6 @@ class Requests:
         self._reads = reads
         self._applier = applier
         self._maintenance = maintenance
-        self._is_disk_stalled = is_disk_stalled
         self._tokens = Tokens()
 
     def on_behalf(self, delivery: Delivery, message: OnBehalf) -> None:
@@ -212,7 +208,7 @@ class Requests:
         authorizer.check(request, (lease.id for lease in state.leases.all()))
         return request
 
-    def tick(self) -> None:
+    def tick(self, is_disk_stalled: bool) -> None:
         """Fail the requests that have timed out, and retry slow ReadIndex calls.
 
         If the member has no quorum, all pending requests fail.
@@ -223,20 +219,20 @@ class Requests:
         now = self._peers.ticks
         if not self._peers.has_quorum:
             self._fail_pending(now)
-        self._fail_pending(now - config.request_timeout_ticks)
+        self._fail_pending(
+            now - config.request_timeout_ticks, self._cause_of_delay(is_disk_stalled)
+        )
         self._reads.retry_overdue(now - max(2, config.election_ticks // 2))
 
-    def _fail_pending(self, cutoff_tick: int) -> None:
-        rejection = NoQuorum(self._peers.answering, self._peers.voters, self._cause_of_delay())
+    def _fail_pending(self, cutoff_tick: int, cause: str = "") -> None:
+        rejection = NoQuorum(self._peers.answering, self._peers.voters, cause)
         self._proposals.fail_expired(cutoff_tick, rejection)
         self._reads.fail(cutoff_tick, rejection)
 
-    def _cause_of_delay(self) -> str:
-        """Say why requests time out although a quorum is reachable; "" if none is."""
+    def _cause_of_delay(self, is_disk_stalled: bool) -> str:
+        """Say why requests time out although a quorum is reachable."""
         replica = self._replica
-        if not self._peers.has_quorum:
-            return ""
-        if self._is_disk_stalled(replica.config.election_ticks):
+        if is_disk_stalled:
             return f"store/{replica.number} is waiting for its disk"
         if not replica.raft.leader:
             return "the store members respond, but have no leader"

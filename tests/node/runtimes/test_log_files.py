@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from kube_actors.node.runtimes import LogQuery
 from kube_actors.node.runtimes.process import log_files
 from kube_actors.node.runtimes.process.log_files import LogFile, parse_line, read_log
+from tests.store.member.test_resource_exhaustion import no_descriptors
 
 NOW = 1_800_000_000.5
 
@@ -93,3 +94,12 @@ def test_whatever_is_written_is_read_back(chunks: list[bytes]) -> None:
             return await text(log)
 
     assert anyio.run(round_trip) == b"".join(chunks)
+
+
+@pytest.mark.anyio
+async def test_output_survives_a_shortage_of_descriptors(tmp_path: Path) -> None:
+    log = LogFile(tmp_path / "0.log", lambda: NOW)
+    with no_descriptors():
+        log.write("stdout", b"one\n")
+    log.write("stdout", b"two\n")
+    assert await text(log) == b"one\ntwo\n"

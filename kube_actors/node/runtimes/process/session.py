@@ -15,7 +15,7 @@ from collections.abc import AsyncGenerator
 
 import anyio
 
-from kube_actors.host import close_descriptor, close_on_fork
+from kube_actors.host import close_descriptor, close_on_fork, new_epoll
 from kube_actors.node.runtimes.process.group import READ_BYTES, ProcessGroup
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 
@@ -110,7 +110,7 @@ class CommandSession(ProcessInput):
         super().__init__(group)
         self._outputs = group.take_outputs()
         self._ended = anyio.Event()
-        self._poller = select.epoll()
+        self._poller = new_epoll()
         # Duplicate the pidfd: the group closes its own as soon as it is reaped.
         self._death = os.dup(group.pidfd)
         for end in (self._death, *self._outputs):

@@ -13,6 +13,7 @@ from collections.abc import Callable
 import anyio
 
 from kube_actors._base.frozen import frozen
+from kube_actors.host import new_epoll
 from kube_actors.node.runtimes.process.group import ProcessGroup
 from kube_actors.node.runtimes.process.reaper import Reaper
 
@@ -38,7 +39,7 @@ class GroupWatch:
         self._kill_at: dict[ProcessGroup, float] = {}
         self._unsignalled: dict[ProcessGroup, float] = {}
         self._keeper = Reaper()
-        self._poller = select.epoll()
+        self._poller = new_epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._poller.register(self._waker, select.EPOLLIN)
         self._changed = anyio.Event()

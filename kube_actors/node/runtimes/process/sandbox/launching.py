@@ -19,7 +19,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.host import close_descriptor, close_on_fork
+from kube_actors.host import blocking_socket_pair, close_descriptor, close_on_fork
 from kube_actors.node.runtimes.process.descriptors import (
     memfd_create,
     pidfd_send_signal,
@@ -224,7 +224,7 @@ class Launcher:
 
     def _start(self) -> socket.socket:
         self._clear_scratch()
-        self._orders, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._orders, other = blocking_socket_pair(socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
         with other:
             self._popen = subprocess.Popen(
