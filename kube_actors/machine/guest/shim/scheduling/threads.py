@@ -19,11 +19,15 @@ from .scheduler import ScheduledThread
 
 FOREIGN_WAIT_S = 10.0
 """The real time for which a lock is awaited when no scheduled thread can free it."""
+_acquire_reentrant = _thread.RLock.acquire
 
 
-def _is_free(lock: Any) -> bool:
+def _is_free(lock: Any) -> Callable[[], bool]:
+    """Return the condition of a wait for a lock. Any thread may test it, at every switch."""
+    if hasattr(lock, "locked"):
+        return lambda: not lock.locked()
     # An RLock has no ``locked`` before Python 3.14.
-    return not lock.locked() if hasattr(lock, "locked") else repr(lock).startswith("<unlocked")
+    return lambda: not lock._is_owned() and _acquire_reentrant(lock, False) and not lock.release()
 
 
 def _acquire(
@@ -32,7 +36,7 @@ def _acquire(
     if real(lock, False, -1 if blocking else timeout):
         return True
     timeout_s = 0 if not blocking else None if timeout < 0 else timeout
-    if process.wait(partial(_is_free, lock), timeout_s):
+    if process.wait(_is_free(lock), timeout_s):
         return bool(real(lock, blocking))
     if timeout_s is not None:
         return False
@@ -63,8 +67,9 @@ def lock_methods(bind: Callable[[Any, Any], Any]) -> Iterator[tuple[type, str, A
 
 
 def _reacquire(process: Process, real: Any, lock: Any, state: Any) -> None:
-    if not _is_free(lock):
-        process.wait(partial(_is_free, lock), None)
+    is_free = _is_free(lock)
+    if not is_free():
+        process.wait(is_free, None)
     real(lock, state)
 
 
