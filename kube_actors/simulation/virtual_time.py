@@ -82,6 +82,14 @@ class VirtualTimeLoop(OwnWorkersLoop):
         future.add_done_callback(self._executor_done)
         return future
 
+    async def shutdown_default_executor(self, *args: Any, **kwargs: Any) -> None:
+        """Join the executor's threads, without a jump to the timeout that Python 3.12 added."""
+        self._executor_jobs += 1
+        try:
+            await super().shutdown_default_executor(*args, **kwargs)
+        finally:
+            self._executor_jobs -= 1
+
     def _executor_done(self, _: object) -> None:
         self._executor_jobs -= 1
 
