@@ -1,5 +1,6 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
+import logging
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from random import Random
@@ -138,6 +139,12 @@ class ChaosRun(ClusterRun[Result]):
             self._result.warnings += skipping_status().notes
             if is_skipping() and self.injections:
                 self._result.warnings.append(_KERNEL_TIMERS)
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Also keep each note on what virtual time does not simulate, for the verdict."""
+        super().logged(record)
+        if note := getattr(record, "not_simulated", ""):
+            self._result.warnings.append(note)
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until they are ready."""

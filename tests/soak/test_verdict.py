@@ -260,3 +260,41 @@ def test_a_bare_pod_fails_a_written_schedule_but_not_the_sweep():
         None,
         "1 replica; nothing replaces its pod",
     )
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        ("open('f', 'w').write('1'); os.stat('f')", []),
+        (
+            "sqlite3.connect('db').execute('create table if not exists t (x)')",
+            ["power cut loses nothing of db:"],
+        ),
+        (
+            "sqlite3.connect('db').execute('create table if not exists t (x)'); os.stat('db');"
+            "socket.socket().setsockopt(6, socket.TCP_CORK, 1)",
+            ["TCP_CORK", "power cut loses nothing of db:"],
+        ),
+    ],
+    ids=["simulated", "sqlite", "seen-by-python"],
+)
+def test_what_was_not_simulated_is_a_warning_of_the_run(code, expected, tmp_path):
+    code = f"import os, socket, sqlite3, time; os.chdir('/data'); {code}; time.sleep(1e6)"
+    container = {
+        "command": ["python", "-c", code],
+        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+    }
+    pod = {"nodeName": "node-1", "volumes": [{"name": "data", "emptyDir": {}}]}
+    manifests, images = (
+        app("db", 1, container=container, pod=pod)[:1],
+        {"db": PythonImage(tmp_path)},
+    )
+    plan = plan_of(manifests, faults.Kill("node/node-1"), 2, cluster={"images": images})
+    warnings = [
+        text
+        for text in soak.run_once(evolve(plan, recover_s=15), 0).warnings
+        if "namespace" not in text
+    ]
+    assert len(warnings) == len(expected), warnings
+    assert all(part in text for part, text in zip(expected, warnings, strict=True))

@@ -63,6 +63,7 @@ class Journal:
         self._writes: dict[str, list[_Write]] = {}
         self._links: dict[str, list[str]] = {}
         """All names of each file that has several. Its writes are kept under the first."""
+        self._foreign: set[str] = set()
         self._cost = 0
 
     def __bool__(self) -> bool:
@@ -117,15 +118,30 @@ class Journal:
         """Make everything durable."""
         self._names, self._writes, self._cost = deque(), {}, 0
 
-    def power_cut(self, root: Path, random: Random) -> None:
-        """Undo a random part of the unsynced changes to the directory ``root``."""
-        top = os.path.realpath(root)
+    def foreign_write(self, path: str) -> None:
+        """Record a write by C code, which counts as synced because its syncs are invisible."""
+        self.sync(path)
+        if len(self._foreign) < DIRTY_PATHS_MAX:
+            self._foreign.add(path)
+
+    def power_cut(self, root: Path, random: Random) -> list[str]:
+        """Undo a random part of the unsynced changes to the directory ``root``.
+
+        Returns the files that could lose nothing, because C code wrote them.
+        """
+        top, has_changes = os.path.realpath(root), bool(self)
         for folder, _, names in os.walk(top):
             for name in names:
                 status = os.lstat(path := f"{folder}/{name}")
                 # The kernel has set this mtime, so C code wrote last, and it may have synced.
                 if status.st_mtime_ns == status.st_ctime_ns:
-                    self.sync(path.removeprefix(top))
+                    record = self.foreign_write if stat.S_ISREG(status.st_mode) else self.sync
+                    record(path.removeprefix(top))
+        if has_changes:
+            self._lose_changes(top, random)
+        return sorted(path[1:] for path in self._foreign)
+
+    def _lose_changes(self, top: str, random: Random) -> None:
         self._commit(_survivors(len(self._names), random))
         # An undo fails if C code has built on the change, which makes the earlier ones durable too.
         with suppress(OSError):

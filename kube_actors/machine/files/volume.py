@@ -54,12 +54,18 @@ class Volume:
             self._machine = machine
         return self._journal
 
-    def power_off(self, machine: str, random: Random | None) -> None:
-        """Lose a part of what ``machine`` has not synced, or without ``random`` write it back."""
-        if machine == self._machine and self._journal:
+    def power_off(self, machine: str, random: Random | None) -> list[str]:
+        """Lose a part of what ``machine`` has not synced, or without ``random`` write it back.
+
+        Returns the files that could lose nothing, because C code wrote them.
+        """
+        spared = []
+        # A volume that only C code has written has no known machine.
+        if self._exists and self._machine in (machine, ""):
             if random is not None:
-                self._journal.power_cut(self._directory, random)
+                spared = self._journal.power_cut(self._directory, random)
             self._journal.sync_all()
+        return spared
 
     def remove(self) -> None:
         """Delete the volume's files."""

@@ -161,7 +161,15 @@ class ProgramRuntime(SimulatedRuntime):
         await super().aclose()
         for sandbox in self._sandboxes.values():
             sandbox.volumes.close()
-        self._programs.storage.power_off(self._host.ip, self._random)
+        if spared := self._programs.storage.power_off(self._host.ip, self._random):
+            files = spared[0] + " and other files" * (len(set(spared)) > 1)
+            text = f"a power cut loses nothing of {files}: writes by C code count as synced"
+            self._log_note("volumes", f"{text}, except on skipped time")
+
+    def _log_note(self, subject: str, text: str) -> None:
+        if text not in self._programs.notes:
+            self._programs.notes.add(text)
+            logger.warning("%s: %s", subject, text, extra={"not_simulated": text})
 
     # The interface RunsPrograms.
 
@@ -349,9 +357,7 @@ class ProgramRuntime(SimulatedRuntime):
 
         def note(text: str) -> None:
             self._write_log(run, f"kube-actors: {text}")
-            if text not in self._programs.notes:
-                self._programs.notes.add(text)
-                logger.warning("pod %s/%s: %s", namespace, name, text)
+            self._log_note(f"pod {namespace}/{name}", text)
 
         seed = str(actor.random.getrandbits(64))
         return PythonContainer(

@@ -46,11 +46,14 @@ class Storage:
         for volume in self._of_pods.pop(pod_uid, {}).values():
             volume.remove()
 
-    def power_off(self, node: str, random: Random | None) -> None:
-        """Lose a part of what a node has not synced, or without ``random`` write it back."""
-        for volumes in (self._shared, *self._of_pods.values()):
-            for volume in volumes.values():
-                volume.power_off(node, None if self.is_closing else random)
+    def power_off(self, node: str, random: Random | None) -> list[str]:
+        """Call ``Volume.power_off`` on each volume, and return the files that were spared."""
+        return [
+            path
+            for volumes in (self._shared, *self._of_pods.values())
+            for volume in volumes.values()
+            for path in volume.power_off(node, None if self.is_closing else random)
+        ]
 
 
 class PodVolumes:

@@ -52,7 +52,7 @@ def settle(place: Place) -> os.stat_result | None:
     if not _has_real_time(status) or place.mount.read_only:
         return status
     if stat.S_ISREG(status.st_mode):
-        report("sync", place)
+        report("foreign_write", place)
     stamp(place)
     return posix.lstat(table.real(place))
 
