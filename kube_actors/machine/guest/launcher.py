@@ -113,7 +113,10 @@ def _script_interpreter(name: str, source: bytes) -> str | None:
 
 def _socket_pair() -> Any:
     # Not through ``socket.socket``, which a simulated run replaces.
-    return _socket.socketpair()
+    pair = _socket.socketpair()
+    for end in pair:
+        end.setblocking(True)  # The host may have set a default timeout.
+    return pair
 
 
 class _Template:
