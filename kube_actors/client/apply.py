@@ -5,6 +5,7 @@ sets. Unknown fields are rejected, not dropped.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ import anyio
 import attrs
 import orjson
 
+from kube_actors.actor.loop import run_in_thread_or_inline, work_takes_time
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.api.manifest import (
     MANIFEST_SUFFIXES,
@@ -95,8 +97,13 @@ async def apply_all(
 
     Errors for objects from a file start with the file and line.
     """
+    if isinstance(manifest, str | Path) and work_takes_time():
+        # Importing PyYAML, or parsing a long file, would hold the host's loop.
+        objects = await run_in_thread_or_inline(partial(read_manifest, manifest))
+    else:
+        objects = read_manifest(manifest)
     applied = []
-    for each in read_manifest(manifest):
+    for each in objects:
         try:
             applied.append(await _apply(client, each.value, namespace, force))
         except NoResponse:

@@ -19,6 +19,7 @@ from kube_actors.actor.loop.resource_exhaustion import (
 )
 from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.threads import run_in_thread, run_in_thread_or_inline
+from kube_actors.actor.loop.time_slice import TimeSlice, work_takes_time
 from kube_actors.actor.loop.timers import Timer, Timers
 from kube_actors.actor.loop.wait_queue import Library, Slot, WaitQueue
 
@@ -31,6 +32,7 @@ __all__ = [
     "HostClock",
     "Library",
     "Slot",
+    "TimeSlice",
     "Timer",
     "Timers",
     "WaitQueue",
@@ -44,4 +46,5 @@ __all__ = [
     "short_collections",
     "shortage",
     "unwrap_single",
+    "work_takes_time",
 ]

@@ -17,7 +17,7 @@ import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError, Blob, WaitQueue
-from kube_actors.actor.loop import Timers
+from kube_actors.actor.loop import Timers, TimeSlice
 from kube_actors.api import Kind, Object, StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
@@ -262,12 +262,12 @@ class Informer(Generic[T]):
             watch.stream.wait_in(parking)
         timers = self._client.actor.runtime.timers
         with _IdleTimeout(timers, watch) as patience:
-            began_s, empty = timers.now(), True
+            began_s, empty, used = timers.now(), True, TimeSlice()
             async with watch:
                 while True:
                     try:
                         # No local variable: it would keep the batch alive until the next.
-                        self._accept_all(await watch.next_batch())
+                        self._accept_all(await watch.next_batch(), used)
                     except StopAsyncIteration:
                         if empty and timers.now() - began_s < _SHORT_WATCH_S:
                             await anyio.sleep(backoff.next_s())
@@ -277,6 +277,7 @@ class Informer(Generic[T]):
                     patience.heard_s, empty = timers.now(), False
                     if self._unseen is None:
                         backoff.reset()
+                    await used.yield_if_used()
 
     def _spread(self, kind: Kind) -> float:
         """Return jitter in [0, 1) for watch timeouts: a hash, since an RNG costs too much
@@ -290,9 +291,10 @@ class Informer(Generic[T]):
             # Ended before everything had come: the server lost its store or us.
             await anyio.sleep(0.05)
 
-    def _accept_all(self, batch: WatchBatch) -> None:
-        for event in batch.events:
-            self._accept(event)
+    def _accept_all(self, batch: WatchBatch, used: TimeSlice) -> None:
+        with used:
+            for event in batch.events:
+                self._accept(event)
 
     def _accept(self, event: WatchEvent) -> None:
         if event.type == "ERROR":

@@ -13,6 +13,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor import Actor, Clock, Metrics
+from kube_actors.actor.loop import TimeSlice
 from kube_actors.api import Kind
 from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
 from kube_actors.controllers.config import (
@@ -65,6 +66,7 @@ class Loop:
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
+        self._slice = TimeSlice()
         self.needed = anyio.Event()
 
     def on_event(self, kind: str, watch: Watch, old: Any, new: Any) -> None:
@@ -104,6 +106,7 @@ class Loop:
                 await self._serve(key)
             finally:
                 self._queue.done(key)
+            await self._slice.yield_if_used()
 
     async def _serve(self, key: Key) -> None:
         self._deferred.pop(key, None)
@@ -126,7 +129,8 @@ class Loop:
         """Reconcile and execute until no live read is pending; None if there is nothing to do."""
         total = Outcome()
         for _ in range(QUESTION_ROUNDS_MAX):
-            state = self._controller.gather(self._view, key)
+            with self._slice:
+                state = self._controller.gather(self._view, key)
             while (informer := self._view.incomplete()) is not None:
                 await informer.wait_synced()
                 state = self._controller.gather(self._view, key)
@@ -140,7 +144,8 @@ class Loop:
                 self._gone.get(key, 0),
                 self._memory.get(key),
             )
-            effects = self._controller.reconcile(state, round_)
+            with self._slice:
+                effects = self._controller.reconcile(state, round_)
             if isinstance(effects, Awaitable):  # only a user's controller waits
                 effects = await effects
             for effect in effects:
