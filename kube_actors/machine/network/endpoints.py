@@ -1,4 +1,4 @@
-"""What all sockets share: addresses, a host's table of ports, and errors."""
+"""The common parts of all sockets: addresses, a host's table of ports, and errors."""
 
 import errno
 import os

@@ -110,7 +110,7 @@ def outside() -> Iterator[None]:
 
 
 class _Callers(dict[str, bool | None]):
-    """Whether a module is in one of some packages; None for the rest of the standard library."""
+    """Membership of modules in some packages; None for the rest of the standard library."""
 
     def __init__(self, packages: tuple[str, ...]) -> None:
         self._prefixes = tuple(package + "." for package in packages)

@@ -1,4 +1,4 @@
-"""What the sockets need from the process that they are in: waits, descriptors and a host."""
+"""The interface between simulated sockets and their process: waits, descriptors and a host."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def _create_socket_file(path: str) -> None:
 
 
 class OpenSocket(ABC):
-    """What the descriptors of one socket share. Its first use places it on a simulated host."""
+    """A socket, shared by all its descriptors. Its first use places it on a simulated host."""
 
     def __init__(self, backend: Backend, family: int, kind: int, proto: int) -> None:
         self.backend, self.family, self.type, self.proto = backend, family, kind, proto

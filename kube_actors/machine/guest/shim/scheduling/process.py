@@ -1,4 +1,4 @@
-"""What the simulated clocks and threads need from the process that installs them."""
+"""The interface between the simulated clocks and threads, and the process that installs them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class Process(Protocol):
         """The scheduler of its threads."""
 
     uptime_s: float
-    """What the monotonic clocks show at the start of the run."""
+    """The reading of the monotonic clocks at the start of the run."""
 
     def clock(self) -> float:
         """Return the time since the start of the run. Repeated calls may count as a busy loop."""

@@ -33,7 +33,7 @@ class ScheduledThread:
         self.condition: Callable[[], object] = never
         self.deadline_s = -math.inf
         self.request: Callable[[], object] | None = None
-        """What the main thread must do for it when it next hands over, in a round."""
+        """A call that the main thread makes for it when it next hands over, in a round."""
         self.is_done = self.is_killed = False
 
 
