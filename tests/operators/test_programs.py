@@ -40,7 +40,7 @@ def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loo
         run_once(OperatorTest(Program(print_time_and_randomness)), seed).log for seed in (2, 1, 1)
     )
     assert first == second
-    assert first.splitlines()[:2] == ["1.0 1.0 2026-01-02", f"default 1 {threading.get_ident()}"]
+    assert first.splitlines()[:2] == ["1.0 1.0 2026-01-01", f"default 1 {threading.get_ident()}"]
     assert set(first.splitlines()[2].split()[:3]).isdisjoint(other.split())
     assert before == (dict(os.environ), time.monotonic, socket.socket.connect)
 

@@ -12,9 +12,12 @@ from kube_actors.simulation.determinism import Nondeterminism, replaced
 
 
 def epoch_of(seed: int) -> float:
-    """Return a run's start as Unix time. It varies by seed, so no timestamp looks constant."""
-    step_s = 90_061  # One day, hour, minute and second, so that each field varies.
-    return 1_767_225_600.0 + seed % 100 * step_s
+    """Return a run's start as Unix time, in the first half hour of 2026.
+
+    The minute and the second vary by seed, so that no timestamp looks constant. The date and the
+    hour do not, since a program may follow the calendar, and runs of different seeds are compared.
+    """
+    return 1_767_225_600.0 + seed * 61 % 1800
 
 
 def host_guests(main: Callable[[], Awaitable[None]], seed: int) -> None:
