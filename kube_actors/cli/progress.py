@@ -1,5 +1,6 @@
 """The progress bar of long commands, with an estimate of the remaining time."""
 
+import math
 import time
 from collections.abc import Callable
 from typing import Final, Self
@@ -24,6 +25,7 @@ class ProgressBar:
         unit: The plural noun for the steps, such as ``seeds``.
         clock: Returns the time in seconds.
         may_stop_early: The command may end before the last step, so the estimate is a maximum.
+        deadline_s: The time on ``clock`` at which the command stops; no estimate goes beyond it.
     """
 
     def __init__(
@@ -33,7 +35,9 @@ class ProgressBar:
         clock: Callable[[], float] = time.monotonic,
         *,
         may_stop_early: bool = False,
+        deadline_s: float = math.inf,
     ) -> None:
+        self._deadline_s = deadline_s
         self.total = total
         self._unit = unit
         self._clock = clock
@@ -50,8 +54,9 @@ class ProgressBar:
     def update(self, done: int, note: str = "") -> None:
         """Show that ``done`` steps are finished; ``note`` follows the count."""
         now_s = self._clock()
+        elapsed_s, left_max_s = now_s - self._started_s, self._deadline_s - now_s
         line = format_progress(
-            done, self.total, self._unit, now_s - self._started_s, note, self._qualifier
+            done, self.total, self._unit, elapsed_s, note, self._qualifier, left_max_s
         )
         if is_terminal(err=True):
             if not self._visible or now_s - self._shown_s >= _TERMINAL_INTERVAL_S:
@@ -69,7 +74,13 @@ class ProgressBar:
 
 
 def format_progress(
-    done: int, total: int, unit: str, elapsed_s: float, note: str = "", qualifier: str = "about"
+    done: int,
+    total: int,
+    unit: str,
+    elapsed_s: float,
+    note: str = "",
+    qualifier: str = "about",
+    left_max_s: float = math.inf,
 ) -> str:
     """Return a line such as ``[#####     ] 5 of 20 seeds, about 3 min left``."""
     if total >= UNBOUNDED:
@@ -77,7 +88,8 @@ def format_progress(
     filled = min(_WIDTH, _WIDTH * done // max(total, 1))
     parts = [f"[{'#' * filled:<{_WIDTH}}] {done} of {total} {unit}", note]
     if 0 < done < total:
-        parts.append(f"{qualifier} {_duration(elapsed_s * (total - done) / done)} left")
+        left_s = min(elapsed_s * (total - done) / done, left_max_s)
+        parts.append(f"{qualifier} {_duration(left_s)} left")
     return ", ".join(filter(None, parts))
 
 

@@ -43,3 +43,8 @@ def test_a_terminal_shows_the_bar_at_once_and_erases_it_on_exit(monkeypatch):
         bar.update(0)
         bar.update(1)
     assert shown == ["\r\x1b[K[                    ] 0 of 4 runs", "\r\x1b[K"]
+
+
+def test_estimate_ends_at_the_deadline(capsys: pytest.CaptureFixture[str]) -> None:
+    ProgressBar(1000, "runs", iter([0, 20]).__next__, deadline_s=30).update(2)
+    assert capsys.readouterr().err.endswith("about 10 s left\n")

@@ -1,6 +1,8 @@
 """The output of ``kube-actors test``: its progress, its verdict, and commands that replay a run."""
 
+import math
 import shlex
+import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -30,6 +32,9 @@ class SearchOutput:
         self.is_complete = False
         self._context, self._options = context, dict(context.params)
         self._bar: ProgressBar | None = None
+        # With an example, the limit counts from the end of the build, and bounds the planned runs.
+        limit_s = None if self._options["example"] else self._options["time"]
+        self._deadline_s = time.monotonic() + (limit_s or math.inf)
         show_progress("running without faults", err=True)
 
     def hear(self, verdict: "Verdict", planned: int) -> None:
@@ -38,7 +43,11 @@ class SearchOutput:
         ``planned`` is the total number of runs. The time estimate ignores the fault-free runs.
         """
         self.verdict = verdict
-        self._bar = self._bar or ProgressBar(planned, "runs", may_stop_early=True)
+        if not (planned or self._bar):
+            return
+        self._bar = self._bar or ProgressBar(
+            planned, "runs", may_stop_early=True, deadline_s=self._deadline_s
+        )
         self._bar.total = planned
         self._bar.update(verdict.runs, f"{len(verdict.findings)} found")
 
