@@ -8,7 +8,7 @@ race, which is reported and then masked too, so that no fault is blamed for it.
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from copy import copy
 from functools import cached_property, partial
@@ -38,7 +38,8 @@ Field = tuple[Key, str]
 class Baseline:
     """Runs a test without faults, to learn the final state and timing that later runs must match.
 
-    It creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
+    It creates ``verdict``, to which the search then adds its results. ``on_findings`` gets the
+    verdict so far whenever a round of runs has ended with findings. Raises InvalidTest.
 
     Attributes:
         test: The test for further runs, which tolerates what fails without faults.
@@ -49,12 +50,21 @@ class Baseline:
     verdict: Verdict
     usable: bool
 
-    def __init__(self, test: OperatorTest, jobs: int, cache: Cache | None = None) -> None:
+    def __init__(
+        self,
+        test: OperatorTest,
+        jobs: int,
+        cache: Cache | None = None,
+        on_findings: Callable[[Verdict], None] = lambda verdict: None,
+    ) -> None:
         self.cache = cache or Cache()
+        self._on_findings = on_findings
         self._establish(test, jobs)
         if self.cache.reused and not (self.usable and self._cache_is_valid()):
             self.cache.clear()
             self._establish(test, jobs)
+        if self.verdict.findings:
+            on_findings(self.verdict)
 
     def _cache_is_valid(self) -> bool:
         """Check the cached runs against a new one, as an operator may have inputs that we miss."""
@@ -94,6 +104,8 @@ class Baseline:
             return False
         if (test := relaxed(self.test, earlier.fault_free)) is None:
             return False
+        if not self.cache.reused:  # Cached runs have yet to be checked.
+            self._on_findings(earlier)
         self.test = test
         self._failed_runs.append(earlier.fault_free)
         try:
@@ -105,6 +117,7 @@ class Baseline:
         known = {finding.cause for finding in earlier.findings}
         new = [finding for finding in self.verdict.findings if finding.cause not in known]
         self.verdict.findings = earlier.findings + new
+        self.verdict.test = earlier.test
         return True
 
     def _run_fault_free(self) -> None:

@@ -66,7 +66,8 @@ def search(
         jobs: The number of forked processes. None means one for each core, and four for each core
             in real time, where a run mostly waits.
         strict: Turn warnings into findings.
-        progress: Called with the verdict so far and the number of planned runs.
+        progress: Called with the verdict so far and the number of planned runs, after each run with
+            faults. A finding that takes no fault comes earlier, with 0 planned runs.
         option: The prefix of the options in replay commands.
         expired: Asked after each run with faults; True ends the search.
         accepted: A file with the identifiers of findings that do not fail the test.
@@ -79,7 +80,9 @@ def search(
     seeds = list(islice(seeds, budget))
     accepted_ids = read_accepted(accepted)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
-    baseline = Baseline(test, jobs or default_jobs(test), run_cache)
+    baseline = Baseline(
+        test, jobs or default_jobs(test), run_cache, lambda verdict: progress(verdict, 0)
+    )
     test, verdict = baseline.test, baseline.verdict
     if baseline.usable:
         steps = len(test.steps)

@@ -83,10 +83,14 @@ def search_scenarios(
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
-    baseline = Baseline(test, jobs or default_jobs(test), run_cache)
+
+    def on_findings(verdict: Verdict) -> None:
+        _name_own_scenario(verdict)
+        progress(verdict, 0)
+
+    baseline = Baseline(test, jobs or default_jobs(test), run_cache, on_findings)
     test, verdict = baseline.test, baseline.verdict
-    for diagnoses in (verdict.findings, verdict.warnings):
-        diagnoses[:] = [evolve(finding, scenario=OWN) for finding in diagnoses]
+    _name_own_scenario(verdict)
     if baseline.usable:
         selected = _select(
             generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
@@ -102,6 +106,11 @@ def search_scenarios(
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
+
+
+def _name_own_scenario(verdict: Verdict) -> None:
+    for diagnoses in (verdict.findings, verdict.warnings):
+        diagnoses[:] = [evolve(finding, scenario=OWN) for finding in diagnoses]
 
 
 def _require_example(test: OperatorTest) -> None:
@@ -180,6 +189,7 @@ class _Campaign:
         verdict.missed = result.missed
         verdict.results = result.results
         verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
+        self._progress(verdict, verdict.runs)
 
     def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
