@@ -1,6 +1,7 @@
 """Each bug of the example ``orders`` shows under its fault, and the fixed version has none."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -48,14 +49,15 @@ def chaos_run(images, names, requests="requests.yaml"):
 
 
 @pytest.mark.parametrize(
-    ("name", "invariant"),
-    [("postgres", "lost-writes"), ("redis", "duplicate-writes"), ("worker", "lost-writes")],
+    ("name", "fate"), [("postgres", "lost"), ("redis", "applied twice"), ("worker", "lost")]
 )
-def test_a_fault_shows_its_bug(name, invariant, tmp_path):
+def test_a_fault_shows_its_bug(name, fate, tmp_path):
     impatient = tmp_path / "requests.yaml"
     impatient.write_bytes((FOLDER / "requests.yaml").read_bytes() + b"settle: 45s\nwatch: 10s\n")
     result, output = chaos_run("images.yaml", [name], impatient)
-    assert [finding["property"] for finding in result["findings"]] == [invariant], output
+    # A fault may show a second bug: a paused Redis can hand a task to a closed connection.
+    assert re.search(f"acknowledged writes (was|were) {fate}", str(result["findings"])), output
+    assert len(result["findings"]) == 1, output
     if name == "redis":
         assert "web:80/orders (writes) is down whenever redis is" in output
 

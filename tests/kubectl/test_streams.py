@@ -125,6 +125,8 @@ def test_what_cannot_be_run_is_refused_in_kubernetes_words(talker: Kubectl) -> N
 def test_a_terminal_knows_its_size_and_new_ones(talker: Kubectl) -> None:
     with Terminal(talker, "exec", "-it", "talker", "-c", "main", "--", "sh", columns=99) as seen:
         # What is typed is shown as well, so sums tell answers from questions.
+        # The first size has a stream of its own, so it may arrive after the input.
+        seen.type('while [ "$(stty size)" = "0 0" ]; do sleep 0.1; done; ')
         seen.type("tty; stty size; echo asked $((1+1))\n")
         assert "24 99\r\n" in seen.until("asked 2")
         seen.resize(111, 33)
