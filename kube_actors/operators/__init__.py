@@ -9,7 +9,7 @@ which runs on virtual time. Only faults that Kubernetes allows are injected.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.compat_hooks import old_names
-from kube_actors.operators.acceptance import add_accepted
+from kube_actors.operators.acceptance import add_accepted, is_accepted, read_accepted
 from kube_actors.operators.cache import default_cache
 from kube_actors.operators.checks import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.comparison import Mask
@@ -74,6 +74,8 @@ __all__ = [
     "search_scenarios",
     "write_report",
     "add_accepted",
+    "is_accepted",
+    "read_accepted",
     "default_cache",
     "operator_name",
 ]

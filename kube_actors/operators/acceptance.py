@@ -59,14 +59,22 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
 def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
     """Check whether every symptom of a finding is accepted.
 
-    Grouping is a heuristic, so it must not hide a new symptom behind an accepted one.
+    Grouping is a heuristic, so it must not hide a new symptom or trigger behind an accepted one.
     """
     return not _new_causes(finding, accepted)
 
 
 def _new_causes(finding: Diagnosis, accepted: Collection[str]) -> list[Cause]:
     known = [cause for cause in finding.causes if cause.id in accepted]
-    return [cause for cause in finding.causes if not any(map(cause.same_symptom, known))]
+    related = list(known)
+    for cause in related:  # The list grows.
+        others = (other for other in finding.causes if other not in related)
+        related += [each for each in others if cause.same_trigger(each) or each.same_trigger(cause)]
+    return [
+        cause
+        for cause in finding.causes
+        if cause not in related or not any(map(cause.same_symptom, known))
+    ]
 
 
 def count_new(verdict: Verdict, accepted: Collection[str]) -> int:

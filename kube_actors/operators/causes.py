@@ -1,9 +1,8 @@
 """Grouping of failed runs by their likely cause. Pure.
 
-Two runs share a cause if the operator faced the same kind of situation, such as a restart or a
-failed request, and either showed the same symptom or was hit at the same request. One symptom can
-therefore have several causes, and one cause several symptoms. Runs with one symptom also share a
-cause if different faults stopped the operator after the same write, or hit its watches alike.
+Two runs share a cause if they end with the same exception at the same line, or else have the same
+symptom, such as the first difference of their final states. Runs that differ in both still share
+one if like faults hit the same request, and the same resource ends wrong.
 """
 
 import hashlib
@@ -15,7 +14,8 @@ from attrs import frozen
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.injection_points import InjectionPoint
-from kube_actors.operators.record import Record, Remark, is_write
+from kube_actors.operators.logs import logged_errors
+from kube_actors.operators.record import SAFETY, Record, Remark, is_write
 
 _SITUATIONS = {
     "crash-before": "a restart",
@@ -50,6 +50,7 @@ class Cause:
     ``symptom`` describes the violation without numbers and values. If the final state was wrong,
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
     restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
+    ``exception`` is the signature of the error that the operator ended with.
     """
 
     invariant: str
@@ -58,6 +59,7 @@ class Cause:
     faults: tuple[InjectionPoint, ...]
     exited: bool
     interrupted: str = ""
+    exception: str = ""
 
     @property
     def id(self) -> str:
@@ -77,6 +79,12 @@ class Cause:
 
     def explains(self, other: "Cause") -> bool:
         """Check whether another failed run, which may have more faults, has this cause."""
+        if self.exception and other.exception:
+            return self.exception == other.exception or self.same_trigger(other)
+        return self.same_symptom(other) or self.same_trigger(other)
+
+    def same_trigger(self, other: "Cause") -> bool:
+        """Check whether like faults made another run fail in a like way."""
 
         def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
             """Check whether two faults put the operator in the same kind of situation."""
@@ -118,15 +126,33 @@ def cause_of(
 ) -> Cause:
     """Describe a violation so that those which differ only in names and numbers are equal."""
     interrupted = _interrupted(record, faults[0]) if len(faults) == 1 else ""
+    # A safety violation is complete when it happens, whatever fails later.
+    exception = "" if invariant in SAFETY else _final_exception(record)
     if not differences:
         text = record.violations[invariant].text
         symptom = _PARTICULARS.sub("", text).strip()
-        return Cause(invariant, "", symptom, faults, record.exited, interrupted)
+        return Cause(invariant, "", symptom, faults, record.exited, interrupted, exception)
     key, path, actual, expected = differences[0]
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
     symptom = re.sub(r"\d+", "", f"{key} {path}")
-    return Cause(invariant, key.resource, symptom, faults, record.exited, interrupted)
+    return Cause(invariant, key.resource, symptom, faults, record.exited, interrupted, exception)
+
+
+def first_fault_s(record: Record) -> float:
+    """Return the time of a run's first fault, or 0 if it has none."""
+    remarks = ((at_s, what) for at_s, _, what in record.moments if isinstance(what, Remark))
+    return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
+
+
+def _final_exception(record: Record) -> str:
+    """Return the signature of the last error, if it has the operator's own frames or recurs."""
+    errors = logged_errors(record.output, first_fault_s(record))
+    if not errors:
+        return ""
+    *earlier, last = errors
+    is_telling = last.stack or last.signature in {error.signature for error in earlier}
+    return last.signature if is_telling else ""
 
 
 def _interrupted(record: Record, point: InjectionPoint) -> str:

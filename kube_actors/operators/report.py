@@ -144,7 +144,7 @@ def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
     summary: list[Block] = [
         Text(f"{finding.invariant}: it must hold that {INVARIANTS[finding.invariant]}.", "faint"),
         f"Scenario {finding.scenario}: {finding.steps}" if finding.scenario else "",
-        *(Text(fault, "fault") for fault in finding.record.injected or ["It takes no fault."]),
+        *(Text(fault, "fault") for fault in finding.circumstances),
         Text(error.text, "failed") if error else "",
         Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
         *(

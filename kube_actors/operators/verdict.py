@@ -1,23 +1,27 @@
 """The result of a search: findings, warnings, and what was covered."""
 
 from collections import Counter, defaultdict
+from functools import cached_property
 from typing import NamedTuple
 
 from attrs import Factory, define, evolve, field, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, current_word
-from kube_actors.operators.causes import Cause, cause_of
+from kube_actors.operators.causes import Cause, cause_of, first_fault_s
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.fields import COUNT, Difference, collapse
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
-from kube_actors.operators.logs import LoggedError, last_error
+from kube_actors.operators.logs import LoggedError, error_signatures, last_error
 from kube_actors.operators.record import INVARIANTS, Change, Record, Remark
 from kube_actors.operators.timing import describe_timing
 from kube_actors.serialization import printable
 from kube_actors.simulation import Evidence, Finding
 
 _LISTED_MAX = 4
+_RESTART, _CLEAN_UP = "restart the operator", "delete everything"
+_AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
+"""The invariants that are still checked once the test has restarted the operator."""
 _NOTHING_HAPPENED = (
     "the operator had nothing to do, so a pass proves little: give --example or --step"
 )
@@ -104,12 +108,12 @@ class Diagnosis:
             for moment in self.record.moments
             if moment.step and isinstance(moment.what, Remark)
         )
-        final = ("restart the operator", "delete everything")
+        final = (_RESTART, _CLEAN_UP)
         return "; ".join(
             remark.text for remark in remarks if remark.who == "user" and remark.text not in final
         )
 
-    @property
+    @cached_property
     def cause(self) -> Cause:
         """The key by which failed runs are grouped."""
         return cause_of(self.invariant, self.record, self.differences, self.faults)
@@ -124,11 +128,18 @@ class Diagnosis:
         """``id``, and the identifiers that its other runs would have as findings of their own."""
         return list(dict.fromkeys(cause.id for cause in self.causes))
 
-    @property
+    @cached_property
     def causes(self) -> list[Cause]:
-        """Its own ``cause``, and those of its other runs that have no faults to spare."""
+        """Its own ``cause``, and those of its other runs that have no faults to spare.
+
+        An exception is kept only if the ``reference`` shows that a good run does not have it.
+        """
         others = (run.cause for run in self.also if run.cause and len(run.faults) <= 1)
-        return list(dict.fromkeys((self.cause, *others)))
+        causes = (self.cause, *others)
+        raised = {cause.exception for cause in causes} - {""}
+        usual = error_signatures(self.reference.output) if raised and self.reference else raised
+        kept = (evolve(each, exception="") if each.exception in usual else each for each in causes)
+        return list(dict.fromkeys(kept))
 
     def explains(self, other: "Diagnosis") -> bool:
         """Check whether another failed run has the cause of one of this finding's runs."""
@@ -139,13 +150,27 @@ class Diagnosis:
     @property
     def error(self) -> LoggedError | None:
         """The last exception that the operator logged, after the first fault if there is one."""
-        moments = self.record.moments
-        faults = (
-            moment.at_s
-            for moment in moments
-            if isinstance(moment.what, Remark) and moment.what.who == "fault"
-        )
-        return last_error(self.record.output, next(faults, 0.0))
+        return last_error(self.record.output, first_fault_s(self.record))
+
+    @property
+    def circumstances(self) -> list[str]:
+        """Everything besides the steps that the test did to the operator before the violation."""
+        violation = self.record.violations[self.invariant]
+        remarks = [
+            what
+            for _, step, what in self.record.moments
+            if isinstance(what, Remark) and step <= violation.step
+        ]
+        lines = self.record.injected
+        if Remark("user", _RESTART) in remarks and self.invariant in _AFTER_RESTART:
+            deleted = self.invariant != "idempotent" and Remark("user", _CLEAN_UP) in remarks
+            then = ", then deleted the steps' objects" if deleted else ""
+            lines.append(f"after the last step, the test killed and restarted the operator{then}")
+        lines = lines or ["it takes no fault at all"]
+        exits = [each for each in remarks if each.who == "operator" and each.text[:5] == "ends:"]
+        if exits and self.invariant != "alive":
+            lines.append(f"the operator exited, and was restarted:{exits[0].text[5:300]}")
+        return lines
 
     @property
     def rows(self) -> list[Difference]:
@@ -178,7 +203,7 @@ class Diagnosis:
         lines.append(f"it must hold that {INVARIANTS[self.invariant]}")
         if self.scenario:
             lines.append(f"scenario {self.scenario}: {self.steps}")
-        lines += self.record.injected or ["it takes no fault at all"]
+        lines += self.circumstances
         if error := self.error:
             lines.append(f"last exception: {error.text[:300]}")
         if not self.repeats:
@@ -187,7 +212,8 @@ class Diagnosis:
             recurred, repetitions = self.recurrence
             lines.append(f"it recurred in {recurred} of {repetitions} repetitions")
         if other_faults:
-            lines.append(f"same cause ({self.cause.situation}), in further runs: {other_faults}")
+            situations = ", ".join(dict.fromkeys(cause.situation for cause in self.causes))
+            lines.append(f"same cause ({situations}), in further runs: {other_faults}")
         if other_scenarios:
             lines.append(f"also in: {_abbreviate(other_scenarios, ', ')}")
         if self.replay:

@@ -51,8 +51,11 @@ def test_finding_id_depends_only_on_symptom_and_fault_category() -> None:
 
 
 @pytest.mark.parametrize(("wrote", "same"), [("secrets", True), ("pods", False), ("", False)])
-def test_faults_after_the_same_write_are_one_cause(wrote: str, same: bool) -> None:
-    assert finding(CRASH).explains(finding(ERROR, wrote=wrote)) == same
+def test_faults_after_the_same_write_are_accepted_together(wrote: str, same: bool) -> None:
+    old, new = finding(CRASH), finding(ERROR, wrote=wrote)
+    assert old.explains(new)
+    grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))
+    assert is_accepted(grouped, [old.id]) == same
 
 
 @pytest.mark.parametrize(("searched", "indexes"), [(True, [None, 0]), (False, [0, 1])])

@@ -35,6 +35,7 @@ class SearchOutput:
         # With an example, the limit counts from the end of the build, and bounds the planned runs.
         limit_s = None if self._options["example"] else self._options["time"]
         self._deadline_s = time.monotonic() + (limit_s or math.inf)
+        self._announced = 0
         show_progress("running without faults", err=True)
 
     def hear(self, verdict: "Verdict", planned: int) -> None:
@@ -43,6 +44,7 @@ class SearchOutput:
         ``planned`` is the total number of runs. The time estimate ignores the fault-free runs.
         """
         self.verdict = verdict
+        self._announce(verdict)
         if not (planned or self._bar):
             return
         self._bar = self._bar or ProgressBar(
@@ -50,6 +52,18 @@ class SearchOutput:
         )
         self._bar.total = planned
         self._bar.update(verdict.runs, f"{len(verdict.findings)} found")
+
+    def _announce(self, verdict: "Verdict") -> None:
+        """Print the findings that are new since the last call, unless they are accepted."""
+        from kube_actors.operators import is_accepted, read_accepted
+
+        for finding in verdict.findings[self._announced :]:
+            if not is_accepted(finding, read_accepted(self._options["accepted"])):
+                show_progress("", err=True)
+                details = [*finding.circumstances, f"to repeat it: {self._command(finding)}"]
+                heading = f"found {finding.invariant}: {finding.text}"
+                echo(heading, *(f"  {line}" for line in details), err=True)
+        self._announced = len(verdict.findings)
 
     def finish(self, campaign: CampaignOptions) -> None:
         """Print the verdict with a pytest test for each finding, and write the report."""

@@ -1,0 +1,82 @@
+"""Failed runs are grouped by their exception, and a finding names what preceded it."""
+
+import json
+
+import pytest
+
+from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
+from kube_actors.operators.injection_points import parse_point
+from kube_actors.operators.logs import last_error, split_log
+
+
+def traceback(line, exception="KeyError: 'colour'"):
+    frames = f'  File "/app/main.py", line {line}, in run\n  File "/app/api.py", line 3, in call\n'
+    return f"Traceback (most recent call last):\n{frames}{exception}\n"
+
+
+def output(text):
+    return split_log(text.encode(), [(0, 1.0, 0)], {})
+
+
+def failed(fault, missing, log, usual=""):
+    point = parse_point(f"{fault},step=1,verb=create,resource={missing}")
+    record = Record(0, [Moment(0, 1, Remark("fault", fault))], output=output(log))
+    record.violate("final-state", "differs")
+    differences = (Difference(Key("", missing, "n", "a"), ".data", "1", "2"),)
+    reference = Record(0, output=output(usual))
+    return Diagnosis("final-state", (point,), record, differences=differences, reference=reference)
+
+
+GO = '{"level":"error","msg":"Reconciler error","reconcileID":"a%d","error":"it exists"}\n'
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "usual", "same"),
+    [
+        (traceback(7), traceback(7, "KeyError: 'size'"), "", True),
+        (traceback(7), traceback(8), "", False),
+        (traceback(7, "HTTPError: 409"), traceback(7, "HTTPError: 500"), "", False),
+        (traceback(7), traceback(7), traceback(7), False),
+        (GO % 1 + GO % 2, GO % 3 + GO % 4, "", True),
+        (GO % 1, GO % 3, "", False),
+    ],
+    ids=["same line", "other caller", "other status", "usual", "repeated", "passing"],
+)
+def test_an_exception_joins_different_symptoms(one, other, usual, same):
+    known = failed("crash-after", "secrets", one, usual)
+    assert known.explains(failed("api-status:500", "pods", other)) == same
+
+
+@pytest.mark.parametrize(("other", "same"), [("", True), (traceback(8), False)])
+def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
+    known = failed("crash-after", "secrets", traceback(7))
+    assert known.explains(failed("api-status:500", "secrets", other)) == same
+
+
+FRAMES = [{"filename": "main.py", "lineno": 7}, {"filename": "api.py", "lineno": 3}]
+
+
+@pytest.mark.parametrize("padding", ["", "x" * 3000], ids=["short", "long"])
+@pytest.mark.parametrize(
+    "entry",
+    [
+        {"level": "error", "exc_info": traceback(7)},
+        {"message": "failed\n" + traceback(7)},
+        {"msg": "failed", "error": {"stack_trace": traceback(1, "OSError") + traceback(7)}},
+        {"trace": traceback(7).splitlines()},
+        {"exception": [{"exc_type": "KeyError", "exc_value": "'colour'", "frames": FRAMES}]},
+    ],
+)
+def test_a_traceback_is_read_from_any_field_of_json(entry, padding):
+    error = last_error(output(json.dumps(entry | {"object": padding}) + '\n{"message": "done"}'))
+    assert error.text == "KeyError: 'colour' (api.py, line 3)"
+    assert error.signature == last_error(output(traceback(7))).signature
+
+
+def test_a_finding_names_the_restart_that_the_test_made():
+    texts = ("restart the operator", "delete everything")
+    record = Record(0, [Moment(0, 2, Remark("user", text)) for text in texts])
+    record.violate("finalizers", "it does not go")
+    text = str(Diagnosis("finalizers", (), record))
+    assert "the test killed and restarted the operator, then deleted" in text
+    assert "no fault" not in text
