@@ -27,6 +27,7 @@ from kube_actors.operators.record import (
     Remark,
     redact_secret,
 )
+from kube_actors.operators.recording import Recording, record_scenario
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.report import junit_xml, operator_name, write_report
 from kube_actors.operators.run import draft_stand_ins, run_once
@@ -67,6 +68,8 @@ __all__ = [
     "Trigger",
     "Verdict",
     "draft_stand_ins",
+    "Recording",
+    "record_scenario",
     "run_once",
     "search",
     "Scenario",

@@ -23,12 +23,11 @@ from kube_actors.operators.provenance import given_values
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES
 from kube_actors.operators.runners import Operator, given_arguments
 from kube_actors.operators.stand_ins import read_script
+from kube_actors.operators.steps import Step as Step
+from kube_actors.operators.steps import apply_step, parse_steps
 from kube_actors.operators.vocabulary import suggestion
 from kube_actors.serialization import parse_duration, read_document
 
-_DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
-_WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
-_WAIT_MAX_S = 7 * 86400
 
 
 class InvalidTest(ValueError):
@@ -47,23 +46,6 @@ class StepRejected(InvalidTest):
     """The API server rejected one of the test's steps, such as applying a manifest."""
 
 
-@frozen
-class Step:
-    """One action of the operator's user: apply objects, delete one, wait, or call ``done``.
-
-    ``deleted`` is (kind, name, namespace), and ``awaited`` is (KIND/NAME, condition, namespace).
-    After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
-    """
-
-    text: str
-    applied: Sequence[Object] = ()
-    deleted: tuple[str, str, str | None] | None = None
-    done: Callable[[Client], Awaitable[object]] | None = None
-    unsatisfiable: bool = False
-    wait_s: float = 0.0
-    awaited: tuple[str, str, str | None] | None = None
-
-
 class OperatorTest:
     """An operator, the steps that its user takes, and what must hold as a result.
 
@@ -74,7 +56,8 @@ class OperatorTest:
         setup: Manifests, a Helm chart or a kustomization. Its custom resources become the first
             step.
         steps: Each is a manifest, ``"delete KIND/NAME [-n NAMESPACE]"``, ``"wait DURATION"``,
-            ``"wait KIND/NAME CONDITION [-n NAMESPACE]"`` or an async function that takes a client.
+            ``"wait KIND/NAME CONDITION [-n NAMESPACE]"``, the path of a scenario file, or an async
+            function that takes a client.
         expect: Checks that must hold in the end, in any form that ``read_checks`` accepts.
         always: Checks that must hold after every change.
         faults: The names, from ``FAULTS``, of the faults to inject.
@@ -167,7 +150,7 @@ class OperatorTest:
         definitions = [obj for obj in objects if obj["kind"] == "CustomResourceDefinition"]
         groups = {crd.get("spec", {}).get("group") for crd in definitions}
         custom = [obj for obj in objects if _group(obj) in groups or has_custom_group(obj)]
-        self.example = None if example is None else _read_argument("example", _apply_step, example)
+        self.example = None if example is None else _read_argument("example", apply_step, example)
         if steps or self.example:
             # Those of the deployment configure the operator, which may read them as it starts.
             custom = [obj for obj in custom if obj not in installed]
@@ -177,12 +160,12 @@ class OperatorTest:
         if self.example:
             scenario.append(self.example)
         scenario += _as_iterable(steps)
-        self.steps: list[Step] = [_read_argument("steps", _parse_step, step) for step in scenario]
+        self.steps: list[Step] = _read_argument("steps", parse_steps, scenario)
         initial_objects = [*custom, *(self.example.applied if self.example else ())]
         namespaces = [(obj.get("metadata") or {}).get("namespace") for obj in initial_objects]
         objects = [obj for obj in objects if obj not in custom]
         self.setup = Step("setup", with_namespaces(objects, namespaces))
-        self.given = given_values(obj for step in (self.setup, *self.steps) for obj in step.applied)
+        self.given = given_values(obj for step in (self.setup, *self.steps) for obj in (*step.applied, *step.patched))
         self.logged_keys: frozenset[str] = frozenset()
         """The keys of Secrets that the operator is already known to log."""
 
@@ -241,39 +224,3 @@ def _read_images(value: Any) -> dict[str, Any]:
     return dict(value)
 
 
-def _parse_step(value: Any) -> Step:
-    """Convert a function or a ``delete`` or ``wait`` command to a step; apply anything else."""
-    if isinstance(value, Step):
-        return value
-    if callable(value):
-        return Step(getattr(value, "__name__", "a function"), done=value)
-    if isinstance(value, str) and value.startswith("delete "):
-        if not (match := _DELETE.fullmatch(value)):
-            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {value!r}")
-        return Step(value, deleted=(match[1], match[2], match[3]))
-    if isinstance(value, str) and value.partition(" ")[0] == "wait" and not Path(value).exists():
-        return _wait_step(" ".join(value.split()))
-    return _apply_step(value)
-
-
-def _wait_step(text: str) -> Step:
-    """Parse ``wait KIND/NAME CONDITION`` or ``wait DURATION``; a bare number is in seconds."""
-    if match := _WAIT_FOR.fullmatch(text):
-        return Step(text, awaited=(match[1], match[2], match[3]))
-    duration = text.removeprefix("wait ")
-    with suppress(ValueError):
-        wait_s = float(duration) if duration[-1].isdigit() else parse_duration(duration)
-        if 0 < wait_s <= _WAIT_MAX_S:
-            return Step(text, wait_s=wait_s)
-    raise ValueError(
-        "say 'wait DURATION', such as 90s or 2h and at most 168h, "
-        f"or 'wait KIND/NAME CONDITION [-n NAMESPACE]', not {text!r}"
-    )
-
-
-def _apply_step(value: Any) -> Step:
-    objects = objects_of(value)
-    names = (
-        f"{obj['kind'].lower()}/{(obj.get('metadata') or {}).get('name', '')}" for obj in objects
-    )
-    return Step(f"apply {', '.join(names)}", objects)

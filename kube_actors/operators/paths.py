@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kube_actors.api import Object
+from kube_actors.api.patches import merge_patch
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import Step
 from kube_actors.operators.fields import COUNT, Difference, is_annotation
@@ -36,7 +37,7 @@ def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
     """Return steps that create the final version of each object, and nothing that is deleted later.
 
     Returns None if the steps do only that already, or if their effect is not known: one calls a
-    function, or deletes an object that none has applied.
+    function, or patches or deletes an object that none has applied.
     """
     final: dict[tuple[object, ...], tuple[int, Object]] = {}
     for index, step in enumerate(steps):
@@ -44,12 +45,17 @@ def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
             identity = _identity(obj)
             created_in = final[identity][0] if identity in final else index
             final[identity] = created_in, obj
+        for patch in step.patched:
+            if step.subresource or _identity(patch) not in final:
+                return None
+            created_in, obj = final[_identity(patch)]
+            final[_identity(patch)] = created_in, merge_patch(obj, patch)
         if step.deleted:
             matches = [key for key, (_, obj) in final.items() if _is_named(obj, *step.deleted)]
             if len(matches) != 1:
                 return None
             del final[matches[0]]
-        elif not step.applied:
+        elif not (step.applied or step.patched):
             return None
     direct = []
     for index, step in enumerate(steps):

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Awaitable, Callable, Sized
 from contextlib import suppress
+from fnmatch import fnmatchcase
 from functools import partial
 from typing import TypeVar
 
@@ -11,7 +12,7 @@ import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
-from kube_actors.client import ApiRequest, Client
+from kube_actors.client import ApiRequest, Client, parse_condition
 from kube_actors.host import real_time_only
 from kube_actors.operators.definition import (
     InvalidTest,
@@ -55,13 +56,14 @@ class User:
         self._faults = faults
         self._client = client.hurried(attempt_s=_TIMEOUT_S, patience_s=_TIMEOUT_S)
         self._defined: set[tuple[str, str]] = set()
+        self._patched: set[Key] = set()
         self.applied: dict[Key, Kind] = {}
         self.deleted: set[Key] = set()
 
     @property
     def changed(self) -> set[str]:
         """The resources that the steps have changed so far."""
-        return {key.resource for key in (*self.applied, *self.deleted)}
+        return {key.resource for key in (*self.applied, *self._patched, *self.deleted)}
 
     async def prepare(self) -> tuple[str, str]:
         """Apply the setup; return the operator's namespace and token. Raises InvalidTest."""
@@ -83,13 +85,16 @@ class User:
         try:
             for obj in step.applied:
                 await self._apply(obj)
+            for patch in step.patched:
+                await self._patch(patch, step.subresource)
             if step.deleted:
                 kind = (await self._client.discover()).find(step.deleted[0])
                 # With faults, an object that the operator creates may not exist yet.
                 tolerated = [StatusError] if self._faults else []
                 with suppress(*tolerated):
                     _, name, namespace = step.deleted
-                    await self._delete(kind, _key(kind, name, namespace or self._test.namespace))
+                    key = _key(kind, name, namespace or self._test.namespace)
+                    await self._delete(kind, next(iter(self._matching(key)), key))
             if step.wait_s:
                 await anyio.sleep(step.wait_s * self._test.operator.pace)
             if step.awaited:
@@ -114,15 +119,63 @@ class User:
         # A fault that lasts until the next step would keep the condition from coming true.
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
+        namespace = namespace or self._test.namespace
         try:
-            await self._client.wait_for(
-                target, condition, timeout_s=timeout_s, namespace=namespace or self._test.namespace
-            )
+            if "*" in target:
+                word, _, name = target.rpartition("/")
+                pattern = _key((await self._client.discover()).find(word), name, namespace)
+                with anyio.fail_after(timeout_s):
+                    await self._wait_for_any(pattern, condition)
+            else:
+                await self._client.wait_for(
+                    target, condition, timeout_s=timeout_s, namespace=namespace
+                )
         except TimeoutError:
             self._observer.violate("expect", f"the step `{text}` timed out")
             await anyio.lowlevel.checkpoint()
         except ValueError as error:
             raise StepRejected(f"{text}: {error}") from None
+
+    async def _wait_for_any(self, pattern: Key, condition: str) -> None:
+        """Wait until a matching object meets the condition; for ``delete``, until none is left."""
+        holds, objects = parse_condition(condition).holds, self._observer.objects
+        while not any(holds(objects.get(key)) for key in self._matching(pattern) or [pattern]):
+            await anyio.sleep(self._test.operator.pace)
+
+    def _matching(self, pattern: Key) -> list[Key]:
+        """List the objects that a name with ``*`` matches: oldest first, terminating ones last."""
+        ranked = sorted(
+            ("deletionTimestamp" in obj["metadata"], obj["metadata"]["creationTimestamp"], key)
+            for key, obj in self._observer.objects.items()
+            if key[:3] == pattern[:3] and fnmatchcase(key.name, pattern.name)
+        )
+        return [key for _, _, key in ranked]
+
+    async def _patch(self, patch: Object, subresource: str) -> None:
+        """Merge a patch into its object. With faults, first wait for the operator to create it."""
+        kind, metadata = await self._client.kind_of(patch), dict(patch["metadata"])
+        key = _key(kind, metadata.pop("name"), metadata.pop("namespace", self._test.namespace))
+        if self._faults and not self._matching(key):
+            target = f"{kind.group_resource}/{key.name}"
+            await self._wait_for(f"patch {target}", target, "create", key.namespace)
+        key = next(iter(self._matching(key)), key)
+        body = await self._with_owner_uids(patch | {"metadata": metadata}, key.namespace)
+        request = partial(self._client.patch, kind, key.name, body, key.namespace or None)
+        await self._retrying(partial(request, subresource=subresource, validation="Strict"))
+        self._patched.add(key)
+
+    async def _with_owner_uids(self, obj: Object, namespace: str) -> Object:
+        """Fill in the uids that owner references leave out, since they are new in every run."""
+        metadata = obj.get("metadata") or {}
+        references = []
+        for reference in metadata.get("ownerReferences") or ():
+            if "uid" not in reference and "name" in reference:
+                kind = await self._client.kind_of(reference)
+                key = _key(kind, reference["name"], metadata.get("namespace") or namespace)
+                owner = await self._client.get(kind, key.name, key.namespace or None)
+                reference = reference | {"uid": owner["metadata"]["uid"]}
+            references.append(reference)
+        return obj | {"metadata": metadata | {"ownerReferences": references}} if references else obj
 
     async def _await_definition(self, obj: Object) -> None:
         """Wait for the CRD of an object, which the operator may still be about to install."""
@@ -154,6 +207,7 @@ class User:
         """
         if has_custom_group(obj):
             await self._await_definition(obj)
+        obj = await self._with_owner_uids(obj, self._test.namespace)
         apply = partial(self._client.apply, obj, namespace=self._test.namespace)
         (stored,) = await self._retrying(apply)
         kind = await self._client.kind_of(obj)

@@ -53,6 +53,7 @@ class Injector:
         self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
         self._slow: ActiveRule | None = None
         self._asked: Subject | None = None
+        self._request: Request | None = None
         self._as_of = 0
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
@@ -60,7 +61,7 @@ class Injector:
 
         Raises ``StatusError`` if the injected fault is an error response.
         """
-        request = await self._bring(request, user, target)
+        self._request = request = await self._bring(request, user, target)
         if not target.is_resource:
             self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
             return request
@@ -151,7 +152,7 @@ class Injector:
             name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
             version = decimal_of(said) or 0
         newest = revision if self._as_of else 0
-        self._book.trace(subject, code=code, name=name, version=version, newest=newest)
+        self._book.trace(subject, self._request, code=code, name=name, version=version, newest=newest)
 
 
 def _refused(server: Server, request: Request) -> Subject:

@@ -15,6 +15,7 @@ import attrs
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
+from kube_actors.apiserver.request import Request
 from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
 
 HITS_MAX = 1000
@@ -139,6 +140,8 @@ class FaultRuleSet:
         self._hits: deque[FaultHit] = deque(maxlen=HITS_MAX)
         self.standing: dict[str, ActiveRule] = {}
         self.listeners: list[Callable[[Traced], None]] = []
+        self.request_listeners: list[Callable[[Traced, Request, int], None]] = []
+        """Get each traced request with its body, and the store's revision when it came."""
         self.on_change: Callable[[], None] = lambda: None
         self.definitions: Callable[[], Iterable[Object]] = tuple
         """Returns the cluster's CustomResourceDefinitions."""
@@ -220,7 +223,7 @@ class FaultRuleSet:
                 self.trace(subject, fault=each.rule.fault, rule=each.rule.name)
                 yield each
 
-    def trace(self, subject: Subject, **what: Any) -> None:
+    def trace(self, subject: Subject, request: Request | None = None, **what: Any) -> None:
         """Report a request or watch event to the listeners that trace API traffic.
 
         The keywords in ``what`` set further fields of the ``Traced`` record.
@@ -229,6 +232,9 @@ class FaultRuleSet:
             line = Traced(at_s=round(self.elapsed_s(), 3), **{**_who_and_what(subject), **what})
             for listener in tuple(self.listeners):
                 listener(line)
+            if request is not None:
+                for request_listener in self.request_listeners:
+                    request_listener(line, request, subject.revision)
 
     @property
     def hits(self) -> tuple[FaultHit, ...]:

@@ -21,6 +21,17 @@ from kube_actors.machine.guest.shim import IMPORT_VARIABLES
 
 SHIM = Path(__file__).with_name("shim")
 _SHIM_MAIN = SHIM / f"__main__{Path(__file__).suffix}"  # .pyc in an installation without sources
+_REAL_TIME_MAIN = """
+import sys
+del sys.path[: sys.path[0] == ""]
+import os, runpy
+_, launcher, directory, search_path, flag, target, *arguments = sys.argv
+functions = runpy.run_path(launcher)
+os.chdir(directory or ".")
+sys.path.insert(0, search_path)
+functions["run_main"](target, flag == "-m", flag == "-c", arguments, is_operator=True)
+functions["run_handlers"](arguments)
+"""
 _TEMPLATES_MAX = 8
 _PYTHON = re.compile(r"(python|pypy)[\d.]*")
 _RELATIVE_IMPORT = re.compile(rb"^from \.", re.MULTILINE)
@@ -44,6 +55,13 @@ class Invocation:
     def with_arguments(self, more: Sequence[str]) -> "Invocation":
         """Return this with more arguments at the end."""
         return evolve(self, arguments=(*self.arguments, *more))
+
+    def operator_command(self) -> list[str]:
+        """Return the command that runs this as an operator in an ordinary process."""
+        flag = "-m" if self.is_module else "-c" if self.is_code else ""
+        places = (str(_SHIM_MAIN.with_stem("main_module")), self.directory, self.search_path)
+        program = (flag, self.target, *self.arguments)
+        return [self.interpreter, "-c", _REAL_TIME_MAIN, *places, *program]
 
 
 def parse_invocation(

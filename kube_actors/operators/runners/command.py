@@ -85,6 +85,10 @@ class Command:
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
         return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._notes)
 
+    def in_real_time(self) -> "Command":
+        """Return this operator with neither a pace nor skipped time."""
+        return Command(self._line, self._env, skip_idle=False)
+
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
         return ""

@@ -25,6 +25,7 @@ from kube_actors.machine.guest import (
     Unsupported,
     parse_invocation,
 )
+from kube_actors.operators.runners.command import Command
 from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
@@ -112,6 +113,12 @@ class Program:
         """True if the operator runs in this process."""
         return not isinstance(self._source, Invocation)
 
+    def in_real_time(self) -> Command:
+        """Return this operator as an ordinary process. Raises ValueError for a function."""
+        if not isinstance(self._source, Invocation):
+            raise ValueError("a function cannot run as a process: give a file or a module")
+        return _RealTimeProgram(self._source, self._env, self._files)
+
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on virtual time. Raises Nondeterminism if the operator cannot run there."""
         self._epoch_s = epoch_of(seed)
@@ -153,6 +160,20 @@ class Program:
             statements, set(statements) - self._lines
         )
         return f"lines of {Path(self._source.target).name} that never ran: {missed or 'none'}"
+
+
+class _RealTimeProgram(Command):
+    """A ``Program`` in an ordinary process, which has the same files and reaches no real host."""
+
+    def __init__(
+        self, invocation: Invocation, env: Mapping[str, str], files: Mapping[str, bytes]
+    ) -> None:
+        super().__init__(invocation.operator_command(), env, skip_idle=False)
+        self._files = files
+
+    def life(self, stage: Stage) -> OperatorInstance:
+        files, env = {**stage.files, **self._files}, {"HOSTNAME": HOSTNAME, **stage.env}
+        return super().life(evolve(stage, files=files, env=env, private_network=True))
 
 
 class _ProcessInstance:

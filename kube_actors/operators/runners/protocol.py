@@ -204,5 +204,8 @@ class Operator(Protocol):
     def life(self, stage: Stage) -> OperatorInstance:
         """Return a new instance of the operator, with no state from earlier ones."""
 
+    def in_real_time(self) -> "Operator":
+        """Return the same operator on the machine's clock, beside which other clients can run."""
+
     def lines_missed(self) -> str:
         """Describe the operator's source lines that never ran; "" if coverage is not measured."""

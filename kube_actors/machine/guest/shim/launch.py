@@ -19,10 +19,9 @@ from typing import Any, NoReturn
 
 from .backend import dialled
 from .kernel import kernel
+from .main_module import run_handlers, run_main
 from .origins import location
 
-_KOPF_DEFAULTS = {"-A": ("-n", "--namespace"), "--standalone": ("-P", "--peering")}
-"""Each is left out if an option starts with one of these."""
 
 
 def run(spec: dict[str, Any]) -> NoReturn:
@@ -33,7 +32,10 @@ def run(spec: dict[str, Any]) -> NoReturn:
     try:
         if spec["directory"]:
             os.chdir(spec["directory"])
-        _run_main(spec["target"], spec["is_module"], spec["is_code"], spec["arguments"])
+        program = spec["target"], spec["is_module"], spec["is_code"], spec["arguments"]
+        run_main(*program, is_operator=kernel.is_operator)
+        if kernel.is_operator and not dialled - {"127.0.0.1"}:
+            run_handlers(spec["arguments"])
     except SystemExit as error:
         ending = f"SystemExit: {error.code}"
         if error.code is None or isinstance(error.code, int):
@@ -62,7 +64,7 @@ def run(spec: dict[str, Any]) -> NoReturn:
 
 def _print_exception(error: BaseException) -> None:
     trace = error.__traceback__
-    while trace and trace.tb_frame.f_globals is globals():
+    while trace and trace.tb_frame.f_globals.get("__package__") == __package__:
         trace = trace.tb_next
     sys.excepthook(type(error), error.with_traceback(trace), trace)
 
@@ -70,59 +72,6 @@ def _print_exception(error: BaseException) -> None:
 def _other_threads() -> list[threading.Thread]:
     main = threading.main_thread()
     return [each for each in threading.enumerate() if not each.daemon and each is not main]
-
-
-def _run_main(target: str, is_module: bool, is_code: bool, arguments: list[str]) -> None:
-    sys.argv = ["-c" if is_code else target, *arguments]
-    main = sys.modules["__main__"] = types.ModuleType("__main__")
-    if is_code:
-        exec(compile(target, "<string>", "exec", dont_inherit=True), vars(main))
-    elif is_module and not (kernel.is_operator and _is_package_of_handlers(target)):
-        vars(runpy)["_run_module_as_main"](target)
-    elif not is_module:
-        main.__file__ = target
-        with open(target, "rb") as file:
-            code = compile(file.read(), target, "exec", dont_inherit=True)
-        exec(code, vars(main))
-    # A file of kopf handlers does nothing by itself.
-    if kernel.is_operator and not dialled - {"127.0.0.1"} and _has_handlers():
-        _run_kopf(sys.modules["kopf"], arguments)
-
-
-def _is_package_of_handlers(name: str) -> bool:
-    """Import a package that has no ``__main__``, and check whether it registers kopf handlers."""
-    try:
-        spec = find_spec(name)
-    except ModuleNotFoundError:
-        return False  # runpy says which module is missing.
-    if spec is None or spec.submodule_search_locations is None:
-        return False
-    return find_spec(f"{name}.__main__") is None and _has_handlers()
-
-
-def _run_kopf(kopf: Any, options: list[str]) -> None:
-    """Run the registered handlers as ``kopf run -A --standalone`` would, with more ``options``."""
-    # Before 1.0, kopf has neither -A nor these parameters, and serves all namespaces by default.
-    is_recent = {"clusterwide", "identity"} <= set(inspect.signature(kopf.operator).parameters)
-    if is_recent and not options:
-        logging.basicConfig(level=logging.INFO)
-        asyncio.run(kopf.operator(clusterwide=True, standalone=True, identity="operator"))
-        return
-    defaults = [
-        default
-        for default, overriding in _KOPF_DEFAULTS.items()
-        if not any(each.startswith(overriding) for each in options)
-        and (is_recent or default != "-A")
-    ]
-    import_module("kopf.cli").main(["run", *defaults, *options], prog_name="kopf")
-
-
-def _has_handlers() -> bool:
-    if "kopf" not in sys.modules:
-        return False
-    registry = sys.modules["kopf"].get_default_registry()
-    kinds = (each for each in vars(registry).values() if "Activity" not in type(each).__name__)
-    return any(getattr(each, "_handlers", True) for each in kinds)
 
 
 def _trace(path: str) -> None:
