@@ -15,7 +15,7 @@ nav:
       - troubleshooting.md
       - Use a cluster: [embedding.md, servers.md, pytest.md, recipes.md, connecting.md, exec.md]
       - Inject faults: [faults.md, virtual-time.md, skipped-time.md, pod-faults.md, real-pod-faults.md, chaos-mesh.md]
-      - Test operators: [operator-setup.md, operator-scenarios.md, operator-stand-ins.md]
+      - Test operators: [operator-setup.md, operator-recording.md, operator-scenarios.md, operator-stand-ins.md]
       - Run pods: [runtimes.md, simulated-pods.md, python-pods.md, coroutine-pods.md, images.md, networking.md]
       - Extend the cluster: [actors.md, controllers.md, plugins.md, messages.md]
       - Work with consensus:

@@ -13,7 +13,9 @@ from kube_actors.apiserver.admission_functions import (
     Validating,
 )
 from kube_actors.apiserver.config import EVENT_TTL_S, ApiServerConfig, StaticToken
+from kube_actors.apiserver.decoding import decode_body
 from kube_actors.apiserver.endpoints import create_app
+from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import parse_target
 
@@ -25,6 +27,8 @@ __all__ = [
     "ApiServerConfig",
     "Mutating",
     "Validating",
+    "Request",
+    "decode_body",
     "Server",
     "StaticToken",
     "create_app",

@@ -14,7 +14,7 @@ from attrs import frozen
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.injection_points import InjectionPoint
-from kube_actors.operators.logs import logged_errors
+from kube_actors.operators.logs import LoggedError, logged_errors
 from kube_actors.operators.record import SAFETY, Record, Remark, is_write
 
 _SITUATIONS = {
@@ -60,6 +60,7 @@ class Cause:
     exited: bool
     interrupted: str = ""
     exception: str = ""
+    logged_error: bool = False
 
     @property
     def id(self) -> str:
@@ -81,7 +82,13 @@ class Cause:
         """Check whether another failed run, which may have more faults, has this cause."""
         if self.exception and other.exception:
             return self.exception == other.exception or self.same_trigger(other)
-        return self.same_symptom(other) or self.same_trigger(other)
+        is_alike = self.same_symptom(other) and self._gave_up == other._gave_up
+        return is_alike or self.same_trigger(other)
+
+    @property
+    def _gave_up(self) -> bool:
+        """True if it logged a failed request and went on, which points to its error handling."""
+        return self.logged_error and self.situation == "a failed request"
 
     def same_trigger(self, other: "Cause") -> bool:
         """Check whether like faults made another run fail in a like way."""
@@ -126,17 +133,19 @@ def cause_of(
 ) -> Cause:
     """Describe a violation so that those which differ only in names and numbers are equal."""
     interrupted = _interrupted(record, faults[0]) if len(faults) == 1 else ""
+    errors = logged_errors(record.output, first_fault_s(record))
     # A safety violation is complete when it happens, whatever fails later.
-    exception = "" if invariant in SAFETY else _final_exception(record)
+    exception = "" if invariant in SAFETY else _final_exception(errors)
+    course = (faults, record.exited, interrupted, exception, bool(errors))
     if not differences:
         text = record.violations[invariant].text
         symptom = _PARTICULARS.sub("", text).strip()
-        return Cause(invariant, "", symptom, faults, record.exited, interrupted, exception)
+        return Cause(invariant, "", symptom, *course)
     key, path, actual, expected = differences[0]
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
     symptom = re.sub(r"\d+", "", f"{key} {path}")
-    return Cause(invariant, key.resource, symptom, faults, record.exited, interrupted, exception)
+    return Cause(invariant, key.resource, symptom, *course)
 
 
 def first_fault_s(record: Record) -> float:
@@ -145,9 +154,8 @@ def first_fault_s(record: Record) -> float:
     return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
 
 
-def _final_exception(record: Record) -> str:
+def _final_exception(errors: Sequence[LoggedError]) -> str:
     """Return the signature of the last error, if it has the operator's own frames or recurs."""
-    errors = logged_errors(record.output, first_fault_s(record))
     if not errors:
         return ""
     *earlier, last = errors

@@ -1,20 +1,15 @@
 """The definition of an operator test: the operator, its user's steps and the expected outcome."""
 
-import re
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from attrs import frozen
-
 from kube_actors._base.compat_hooks import (
     current_word,
 )
 from kube_actors.api import BUILTIN, Object, StatusError
-from kube_actors.client import Client, objects_of
 from kube_actors.node.images import PythonImage, parse_images
 from kube_actors.operators.checks import read_checks
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
@@ -26,8 +21,7 @@ from kube_actors.operators.stand_ins import read_script
 from kube_actors.operators.steps import Step as Step
 from kube_actors.operators.steps import apply_step, parse_steps
 from kube_actors.operators.vocabulary import suggestion
-from kube_actors.serialization import parse_duration, read_document
-
+from kube_actors.serialization import read_document
 
 
 class InvalidTest(ValueError):
@@ -165,7 +159,9 @@ class OperatorTest:
         namespaces = [(obj.get("metadata") or {}).get("namespace") for obj in initial_objects]
         objects = [obj for obj in objects if obj not in custom]
         self.setup = Step("setup", with_namespaces(objects, namespaces))
-        self.given = given_values(obj for step in (self.setup, *self.steps) for obj in (*step.applied, *step.patched))
+        self.given = given_values(
+            obj for step in (self.setup, *self.steps) for obj in (*step.applied, *step.patched)
+        )
         self.logged_keys: frozenset[str] = frozenset()
         """The keys of Secrets that the operator is already known to log."""
 
@@ -222,5 +218,3 @@ def _read_images(value: Any) -> dict[str, Any]:
         if not (callable(image) or isinstance(image, PythonImage)):
             raise ValueError(f"{name}: simulated nodes run only Python: give `python: DIRECTORY`")
     return dict(value)
-
-

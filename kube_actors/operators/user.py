@@ -139,7 +139,9 @@ class User:
     async def _wait_for_any(self, pattern: Key, condition: str) -> None:
         """Wait until a matching object meets the condition; for ``delete``, until none is left."""
         holds, objects = parse_condition(condition).holds, self._observer.objects
-        while not any(holds(objects.get(key)) for key in self._matching(pattern) or [pattern]):
+        while True:
+            if any(holds(objects.get(key)) for key in self._matching(pattern) or [pattern]):
+                return
             await anyio.sleep(self._test.operator.pace)
 
     def _matching(self, pattern: Key) -> list[Key]:

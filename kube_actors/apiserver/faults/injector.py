@@ -152,7 +152,9 @@ class Injector:
             name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
             version = decimal_of(said) or 0
         newest = revision if self._as_of else 0
-        self._book.trace(subject, self._request, code=code, name=name, version=version, newest=newest)
+        self._book.trace(
+            subject, self._request, code=code, name=name, version=version, newest=newest
+        )
 
 
 def _refused(server: Server, request: Request) -> Subject:

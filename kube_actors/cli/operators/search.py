@@ -7,8 +7,9 @@ from typing import Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
-from kube_actors.cli.operators.configuration import ConfiguredCommand, configuration_options
+from kube_actors.cli.operators.configuration import configuration_options
 from kube_actors.cli.operators.deployment import deployment_options, make_deployment
+from kube_actors.cli.operators.recording import RecordingCommand, record_option
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
@@ -21,8 +22,9 @@ _COUNT = click.IntRange(1)
 _SEEDS = 20
 
 
-@click.command(cls=ConfiguredCommand)
+@click.command(cls=RecordingCommand)
 @configuration_options
+@record_option
 @click.option(
     "--operator",
     metavar="COMMAND",
@@ -62,7 +64,8 @@ _SEEDS = 20
     "--step",
     "steps",
     multiple=True,
-    help="A further step: a manifest, 'delete KIND/NAME', 'wait 5m' or 'wait KIND/NAME CONDITION'.",
+    help="A further step: a manifest, a scenario file, 'delete KIND/NAME', 'wait 5m' or "
+    "'wait KIND/NAME CONDITION'.",
 )
 @click.option(
     "--expect", multiple=True, type=_INPUT, help="State that must eventually hold: YAML or Python."

@@ -2,26 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 import atexit
-import inspect
-import logging
 import os
-import runpy
 import signal
 import sys
 import threading
 import traceback
-import types
-from importlib import import_module
-from importlib.util import find_spec
 from typing import Any, NoReturn
 
 from .backend import dialled
 from .kernel import kernel
 from .main_module import run_handlers, run_main
 from .origins import location
-
 
 
 def run(spec: dict[str, Any]) -> NoReturn:

@@ -19,7 +19,9 @@ _KOPF_DEFAULTS = {"-A": ("-n", "--namespace"), "--standalone": ("-P", "--peering
 """Each is left out if an option starts with one of these."""
 
 
-def run_main(target: str, is_module: bool, is_code: bool, arguments: list[str], *, is_operator: bool) -> None:
+def run_main(
+    target: str, is_module: bool, is_code: bool, arguments: list[str], *, is_operator: bool
+) -> None:
     """Run a file, a module or source text as ``python`` would."""
     sys.argv = ["-c" if is_code else target, *arguments]
     main = sys.modules["__main__"] = types.ModuleType("__main__")
@@ -74,5 +76,3 @@ def _has_handlers() -> bool:
     registry = sys.modules["kopf"].get_default_registry()
     kinds = (each for each in vars(registry).values() if "Activity" not in type(each).__name__)
     return any(getattr(each, "_handlers", True) for each in kinds)
-
-

@@ -1,0 +1,213 @@
+"""A client's requests become a scenario file, whose steps have the same effect in a new cluster."""
+
+import shutil
+import subprocess
+import sys
+
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kube_actors.api.patches import merge_patch
+from kube_actors.debug import Traced
+from kube_actors.operators import Key, OperatorTest, run_once
+from kube_actors.operators.paths import direct_steps
+from kube_actors.operators.recording.changes import patch_of
+from kube_actors.operators.recording.scenario import _leave_out_unmet_waits, render
+from kube_actors.operators.recording.transcript import Call, Transcript
+from kube_actors.operators.recording.translation import Entry, translate
+from kube_actors.operators.steps import parse_steps
+from tests.namespaces import offline
+from tests.operators.corpus import FOLDER, SETUP
+from tests.operators.scripts import QUICK, script
+
+
+def config(name, metadata=(), **fields):
+    metadata = {"name": name, "namespace": "default", **dict(metadata)}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, **fields}
+
+
+class Session:
+    def __init__(self):
+        self.transcript, self.revision = Transcript(), 0
+
+    def store(self, name, obj):
+        self.revision += 1
+        versions = self.transcript.versions.setdefault(Key("", "configmaps", "default", name), [])
+        versions.append((self.revision, obj))
+
+    def call(self, verb, name="", stored=None, body=None, labels=""):
+        came = self.revision
+        if stored or verb == "delete":
+            self.store(name, stored)
+        where = {"resource": "configmaps", "namespace": "default", "name": name}
+        line = Traced(at_s=0, verb=verb, code=200, version=self.revision, **where)
+        self.transcript.calls.append(Call(line, came, body, labels))
+
+    def steps(self, *installed):
+        return yaml.safe_load(render(translate(self.transcript, installed)))["steps"]
+
+
+def test_writes_lose_what_only_the_recorded_cluster_knows():
+    session = Session()
+    sent = {"metadata": {"generateName": "a-"}, "data": {"x": "1"}, "unknown": 1}
+    own = {"uid": "1", "generateName": "a-"}
+    session.call("create", "a-7", config("a-7", own, data={"x": "1"}, default=1), sent)
+    session.call("create", "b", config("b"))
+    session.call("update", "a-7", config("a-7", own, data={"y": "2"}, default=1))
+    session.call("patch", "a-7")
+    assert session.steps() == [
+        {"apply": [config("a-7", data={"x": "1"}), config("b")]},
+        {"patch": config("a-7", data={"x": None, "y": "2"})},
+    ]
+
+
+@pytest.mark.parametrize(
+    ("seen", "later", "condition"),
+    [
+        ({"phase": "Done", "tries": 1}, None, "jsonpath={.status.phase}=Done"),
+        (
+            {"phase": "Up", "conditions": [{"type": "Ready", "status": "True"}]},
+            None,
+            "condition=Ready",
+        ),
+        ({"phase": "Pending"}, {"phase": "Done"}, None),
+        ({"tries": 1}, None, None),
+    ],
+)
+def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
+    session = Session()
+    session.call("create", "a", config("a"))
+    session.store("a", config("a", status=seen))
+    session.call("get", "a")
+    session.store("a", config("a", status=later or seen))
+    waits = [f"wait configmaps/a {condition} -n default"] if condition else []
+    assert session.steps()[1:] == waits
+
+
+def test_generated_names_get_a_wildcard_and_only_the_final_clean_up_is_left_out():
+    session = Session()
+    session.store("settings", config("settings"))
+    session.call("delete", "settings")
+    session.call("create", "a", config("a"))
+    session.call("delete", "a")
+    session.call("create", "a", config("a"))
+    session.store("a-x7", config("a-x7", {"generateName": "a-", "labels": {"of": "a"}}))
+    session.store("other", config("other"))
+    session.call("list", labels="of=a")
+    session.call("deletecollection", labels="of=a")
+    session.call("delete", "a")
+    assert session.steps(config("settings"))[1:] == [
+        "delete configmaps/a -n default",
+        {"apply": [config("a")]},
+        "wait configmaps/a-* create -n default",
+        "delete configmaps/a-* -n default",
+    ]
+
+
+VALUES = st.recursive(
+    st.sampled_from(["no", "1.10", "a\n# b\u2028", 7, [1, 2]]),
+    lambda inner: st.dictionaries(st.sampled_from("abc"), inner),
+    max_leaves=4,
+)
+
+
+@given(VALUES, VALUES)
+def test_a_saved_patch_turns_the_old_object_into_the_new(old, new):
+    before, after = config("a", spec=old), config("a", spec=new)
+    step = {"patch": patch_of(before, after) or {}}
+    (saved,) = yaml.safe_load(render([Entry(step, "a comment"), Entry(step)]))["steps"]
+    assert merge_patch(before, saved["patch"]) == after
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("format: 2\nsteps: [wait 1s]", "1: this version reads format 1"),
+        ("format: 1\nstep: []", "2: expected `format` or `steps`"),
+        ("steps:", "1: steps: expected a list"),
+        ("steps:\n- wait 1s\n- aply: {}", "3: expected `apply: OBJECTS`"),
+        ("steps:\n- apply: pod.yaml", "2: expected objects"),
+        ("steps:\n- patch: {apiVersion: v1, kind: Pod}", "2: a patch needs metadata.name"),
+        ("steps:\n- wait pod/a jsonpath=", "2: invalid condition"),
+        ("steps: [wait 1s]\n---\nkind: Pod", "3: a scenario file has one document"),
+    ],
+)
+def test_a_mistake_in_a_scenario_file_is_named_with_its_line(text, problem, tmp_path):
+    (tmp_path / "s.yaml").write_text(text)
+    with pytest.raises(ValueError, match=rf"s.yaml\D+{problem}"):
+        parse_steps([tmp_path / "s.yaml"])
+
+
+def test_direct_creation_includes_the_patches(tmp_path):
+    steps = [{"apply": config("a", data={"x": "1"})}, {"patch": config("a", data={"y": "2"})}]
+    (tmp_path / "s.yaml").write_text(render(list(map(Entry, steps))))
+    (step,) = direct_steps(parse_steps([tmp_path / "s.yaml"]))
+    assert step.applied == [config("a", data={"x": "1", "y": "2"})]
+
+
+@pytest.mark.system
+def test_a_replay_resolves_wildcards_and_owners_and_drops_a_wait_that_times_out(folder, tmp_path):
+    main = """
+    for names in polls():
+        if names == {"order"}:
+            for _ in range(2):
+                api(MAPS, {"metadata": {"generateName": "part-"}})
+    """
+    owners = {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "order"}]}
+    entries = [
+        Entry({"apply": config("order")}),
+        Entry("wait configmaps/part-* create"),
+        Entry("wait configmaps/never-* create"),
+        Entry("delete configmaps/part-*"),
+        Entry({"patch": config("part-*", owners)}),
+    ]
+    operator = script(folder, main)
+    _leave_out_unmet_waits(OperatorTest(operator, **QUICK), entries)
+    assert [entry for entry in entries if entry.left_out] == [entries[2]]
+    (tmp_path / "s.yaml").write_text(render(entries))
+    end = run_once(OperatorTest(operator, steps=tmp_path / "s.yaml", **QUICK), 1).end
+    order, part = (
+        end[key]["metadata"] for key in sorted(end) if key.name[:5] in ("order", "part-")
+    )
+    assert part["ownerReferences"][0]["uid"] == order["uid"]
+
+
+def record(tmp_path, client, *options):
+    for name in ("swallowed_conflict.py", "framework.py"):
+        shutil.copy(FOLDER / name, tmp_path)
+    words = ["test", "--python", "swallowed_conflict.py", "--setup", str(SETUP), *options]
+    command = [*offline(), sys.executable, "-m", "kube_actors", *words, "--record", "--"]
+    return subprocess.run(
+        [*command, "sh", "-ec", client], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
+
+
+@pytest.mark.system("kubectl")
+def test_a_recorded_kubectl_script_reveals_a_bug(tmp_path):
+    client = """
+    kubectl create configmap unreal --dry-run=server
+    kubectl patch database main --type json -p '[{"op": "add", "path": "/spec/size", "value": 3}]'
+    until kubectl get configmap main-settings -o yaml | grep 'size: "3"'; do sleep 1; done
+    """
+    options = "--fault conflict --settle 5 --schedules 1 --jobs 1 --findings 1 --no-cache"
+    done = record(tmp_path, client, *options.split())
+    assert done.returncode == 1, done.stderr
+    patch, wait = yaml.safe_load((tmp_path / "kube-actors-scenario.yaml").read_text())["steps"]
+    assert patch["patch"]["spec"] == {"size": 3}
+    assert wait.startswith("wait configmaps/main-settings ")
+    assert "\nfound " in done.stderr
+    assert "--step kube-actors-scenario.yaml" in done.stdout
+    assert "--record" not in done.stdout
+
+
+@pytest.mark.system("kubectl")
+def test_a_failed_client_is_no_pass_and_no_file_is_lost(tmp_path):
+    (tmp_path / "kube-actors-scenario.yaml").write_text("edited")
+    done = record(tmp_path, "kubectl create secret generic a --from-literal a=b; exit 7")
+    assert done.returncode == 2
+    assert "exited with 7" in done.stderr
+    assert "holds the values of Secrets" in done.stderr
+    assert (tmp_path / "kube-actors-scenario.yaml").read_text() == "edited"
+    assert parse_steps([tmp_path / "kube-actors-scenario-2.yaml"])[0].text == "apply secret/a"
