@@ -33,6 +33,15 @@ class InputPath(click.Path):
         return super().convert(value, param, ctx)
 
 
+class Manifest(InputPath):
+    """A click parameter type for a manifest: a path, or its objects written out in braces."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Return written objects as they are, and check anything else as a path."""
+        is_inline = str(value).startswith("{") and ":" in str(value)
+        return value if is_inline else super().convert(value, param, ctx)
+
+
 class Limit(click.FloatRange):
     """A click parameter type for a positive number that is used as a limit.
 

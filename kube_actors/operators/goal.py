@@ -15,8 +15,9 @@ from kube_actors.api import Object
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import fields_of
 from kube_actors.operators.logs import last_error
-from kube_actors.operators.record import Key, Record, Remark, is_custom, is_write, key_of
+from kube_actors.operators.record import NOISE, Key, Record, Remark, is_custom, is_write, key_of
 from kube_actors.operators.retries import UNREACHABLE, endless_retries
+from kube_actors.operators.work import real_work
 
 FAILING = "has a handler that is still failing"
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
@@ -62,8 +63,19 @@ def unfinished_work(record: Record, steps: int) -> list[str]:
     statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
     if problems or not (statuses and all(map(_is_ready, statuses))):
         problems += endless_retries(record, steps)[:1]
+    if steps and not problems and not any(real_work(record.moments)):
+        problems.append(_describe_idleness(record))
     problems += (f"`{request}` is forbidden to it" for request in forbidden_at_start(record))
     return list(dict.fromkeys(problems))
+
+
+def _describe_idleness(record: Record) -> str:
+    text = "it writes only bookkeeping, such as finalizers or kopf's annotations"
+    reads = [
+        line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
+    ]
+    absent = [line.about for line in reads if line.code == 404]
+    return f"{text}; `{absent[0]}` finds nothing" if absent else text
 
 
 def forbidden_at_start(record: Record) -> list[str]:

@@ -8,6 +8,7 @@ import json
 import math
 import re
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
@@ -37,6 +38,13 @@ class Document:
         if not keys or not self._text:
             return self.line
         return self._lines_before + find_line(self._text, self.line - self._lines_before, keys)
+
+    def as_typed(self) -> Any:
+        """Return the data of a file's only document with each scalar as it was written."""
+        with suppress(InputError):  # Not all JSON is YAML.
+            for document in load_yaml(self._text, FILE_VALUES_MAX, as_typed=True):
+                return document.value
+        return self.value
 
     def error(self, problem: str, *keys: str | int) -> InputError:
         """Make an error that names the file and the line of a key path."""

@@ -192,7 +192,8 @@ class _Builder:
     documents, so that a short input cannot expand to fill the memory.
     """
 
-    def __init__(self, values_max: int) -> None:
+    def __init__(self, values_max: int, as_typed: bool) -> None:
+        self._as_typed = as_typed
         self.document: YamlDocument | None = None
         self.values_left = values_max
         self._alias_values = self._alias_chars = self._line = 0
@@ -204,7 +205,7 @@ class _Builder:
         self.document, self._duplicates, self._anchors = None, {}, {}
 
     def scalar(self, event: "yaml.ScalarEvent") -> None:
-        value = _scalar(event)
+        value = event.value if self._as_typed and not event.tag else _scalar(event)
         if event.anchor:
             self._anchors[event.anchor] = value
         if self._open:
@@ -297,15 +298,18 @@ def _events(text: bytes | str) -> "Iterator[yaml.Event]":
         raise InputError("", error.reason, before.count(b"\n") + 1, column) from None
 
 
-def load_yaml(text: bytes | str, values_max: int) -> Iterator[YamlDocument]:
+def load_yaml(
+    text: bytes | str, values_max: int, *, as_typed: bool = False
+) -> Iterator[YamlDocument]:
     """Yield every document that is not empty.
 
     Raises InputError, without a source, at the first error, and TooManyValues beyond ``values_max``
-    in all documents together. The end of a list or an object counts as a value too.
+    in all documents together. The end of a list or an object counts as a value too. With
+    ``as_typed``, scalars stay the strings that were written.
     """
     import yaml
 
-    builder = _Builder(values_max)
+    builder = _Builder(values_max, as_typed)
     handlers: dict[type, Callable[[Any], None]] = {
         yaml.DocumentStartEvent: builder.begin_document,
         yaml.ScalarEvent: builder.scalar,

@@ -4,14 +4,21 @@ import json
 import shlex
 import shutil
 from pathlib import Path
+from textwrap import dedent
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from click.testing import CliRunner
 
 from kube_actors.cli import operators as commands
+from kube_actors.debug import Traced
+from kube_actors.operators.deployment import render
 from kube_actors.operators.discovery import NotDiscovered, discover
-from tests.operators.scripts import PRELUDE, manifests
+from kube_actors.operators.discovery.observation import Grade, assess
+from kube_actors.operators.goal import unfinished_work
+from kube_actors.operators.record import Change, Key, Moment, Record
+from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
 
 HANDLERS = "import kopf\n@kopf.on.create('widgets')\ndef create(**_): pass\n"
@@ -59,10 +66,12 @@ def run(*words: str) -> tuple[int, str]:
         (
             {
                 "src/h.py": "",
+                ".venv/pyvenv.cfg": "",
+                ".venv/bin/kopf": "",
                 "Dockerfile": "FROM a\nENV NS=x B=2\nCMD kopf run \\\n /h.py --id $NS",
             },
             {"env": [{"name": "NS", "value": "shop"}]},
-            ["python -m kopf run src/h.py --id shop", "env B=2"],
+            ["python kopf run src/h.py --id shop", "interpreter .venv", "env B=2"],
         ),
         (
             {"src/shop/__main__.py": "", "Dockerfile": 'FROM a\nCMD ["other"]'},
@@ -93,6 +102,7 @@ def run(*words: str) -> tuple[int, str]:
             {},
             ["build go build -o bin/manager ./cmd/b", "operator ./bin/manager run"],
         ),
+        ({"tool/go.mod": "", "tool/main.go": MAIN % "", "h.py": HANDLERS}, {}, ["python h.py"]),
         (
             {"go.mod": "", "main.go": MAIN % "", "kodata/a.txt": ""},
             {},
@@ -218,3 +228,122 @@ def test_dockerfile_without_adjacent_source_uses_the_repository_root_as_context(
     image = "FROM a\nCOPY . /app\nWORKDIR /app\nCMD python -m shop"
     repository({"shop/__main__.py": "", "docker/Dockerfile": image})
     assert discovered_options()[2:-2] == ["python -m shop"]
+
+
+def test_config_values_arrive_as_typed() -> None:
+    text = "python: h.py\nenv: {A: 1.10, NO: 0022, C: }\nset: {on.x: off}\narguments: [1e3]"
+    Path("kube-actors-test.yaml").write_text(text)
+    _, output = run("--dry-run")
+    assert {"A=1.10", "NO=0022", "C=", "on.x=off", "1e3"} <= set(output.splitlines()[-1].split())
+    assert "write false, or quote it" in output
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("w.yaml", "%s\nmetadata:\n  name: ${NAME}\nspec:\n  size: ${SIZE:-1}\n"),
+        ("README.md", "```\nkubectl apply -f - <<E\n%s\nmetadata: {}\nspec: {size: 1}\nE\n```"),
+        ("a_test.go", "const w = `%s\nmetadata:\n  name: <name>\nspec:\n  size: 1\n`\n"),
+        ("tests/a.py", f"w = {widget(size=1)}"),
+    ],
+)
+def test_samples_come_from_templates_scripts_and_tests(name: str, text: str) -> None:
+    head = "apiVersion: example.com/v1\nkind: Widget"
+    repository({"h.py": HANDLERS, name: text.replace("%s", head)})
+    shutil.rmtree("examples")
+    *_, sample = discover({})
+    assert (json.loads(str(sample.value))["spec"], name in sample.reason) == ({"size": 1}, True)
+
+
+def test_the_sample_that_its_kustomization_names_comes_first() -> None:
+    files = {f"config/samples/{name}.yaml": json.dumps(widget(size=1)) for name in "ab"}
+    listing = {"config/samples/kustomization.yaml": "resources:\n- b.yaml\n"}
+    repository({"h.py": HANDLERS, **files, **listing})
+    assert discovered_options()[-1] == "example config/samples/b.yaml"
+
+
+@pytest.mark.system("helm")
+@pytest.mark.usefixtures("helm")
+def test_local_chart_dependencies_are_built_outside_the_checkout() -> None:
+    chart = "apiVersion: v2\nname: %s\nversion: 0.1.0\ndependencies: [%s]"
+    local = "{name: b, version: 0.1.0, repository: 'file://../b'}"
+    remote = "{name: db, version: 1.x.x, repository: 'https://db.invalid', condition: db.enabled}"
+    charts = {
+        "a/Chart.yaml": chart % ("a", f"{local}, {remote}"),
+        "b/Chart.yaml": chart % ("b", ""),
+    }
+    repository(charts | {"b/templates/order.yaml": ORDER})
+    assert [obj["kind"] for obj in render("a", settings=["db.enabled=false"])] == ["ConfigMap"]
+    assert list(Path("a").iterdir()) == [Path("a/Chart.yaml")]
+    with pytest.raises(ValueError, match="helm dependency build a"):
+        render("a")
+
+
+def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tuple[int, str]:
+    """Run discovery's trials on a script, but not the test that follows them."""
+    repository({"op.py": PRELUDE + dedent(text), **files}, command=["python", "op.py"], **container)
+    with patch.object(commands.test, "callback"):
+        return run(*words)
+
+
+@pytest.mark.system
+def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
+    text = """
+    os.environ["SHOP_REGION"], os.environ["TOKEN"]
+    while not time.sleep(20):
+        for _ in api("/apis/example.com/v1/namespaces/shop/widgets?labelSelector=a%3Db")["items"]:
+            try:
+                api("/api/v1/namespaces/shop/secrets/login")
+                api(MAPS, {"metadata": {"name": "done"}})
+            except OSError:
+                pass
+    """
+    token = {"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "api", "key": "token"}}}
+    files = {"examples/simple.yaml": json.dumps(widget(size="large"))}
+    code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=[token])
+    assert "(examples/simple.yaml): the API rejects it" in output
+    assert "(examples/widget.yaml) with secret/login: real work" in output
+    assert (code, Path("builds").read_text()) == (0, "\n")
+    assert "SHOP_REGION=sample" in run("--dry-run")[1]
+
+
+@pytest.mark.system
+def test_the_next_program_gets_a_built_in_object_with_the_marker_of_the_readme() -> None:
+    text = """# import kubernetes
+while "shop.io/copy" not in str(api(MAPS)):
+    time.sleep(20)
+api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
+"""
+    readme = "Run `kubectl annotate cm a shop.io/copy=always`."
+    files = {"main.py": PRELUDE + text, "README.md": readme, "crds/widget.yaml": ""}
+    code, output = tried("exit(3)", files)
+    assert (code, "--python main.py" in output, '"always"' in output) == (0, True, True), output
+
+
+@pytest.mark.system
+def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
+    text = "api('/version'), time.sleep(9999)"
+    code, output = tried(text, {}, "--save-config", "--from", "deploy")
+    assert (code, "does no real work" in output, "--record -- COMMAND" in output) == (2, True, True)
+    assert "--python op.py" in run("--dry-run")[1]
+
+
+@pytest.mark.parametrize(
+    ("change", "grade"),
+    [
+        ({"metadata": {"finalizers": ["a"]}, "spec": {"limits": {}}}, Grade.IDLE),
+        ({"metadata": {"annotations": {"a.io/last-handled-configuration": "{}"}}}, Grade.IDLE),
+        ({"status": {"observedGeneration": 1}}, Grade.IDLE),
+        ({"status": {"phase": "Failed"}}, Grade.FAILS),
+        ({"status": {"url": "a"}}, Grade.STATUS),
+        ({"metadata": {"labels": {"a": "b"}}}, Grade.WORKS),
+    ],
+)
+def test_bookkeeping_is_not_real_work(change: dict[str, Any], grade: Grade) -> None:
+    key = Key("example.com", "widgets", "default", "a")
+    before: dict[str, Any] = {"metadata": {}}
+    write = Moment(0, 1, Traced(0, verb="patch", code=200, version=7, **key._asdict()))
+    changed = Moment(0, 1, Change(7, key, before, before | change))
+    record = Record(0, [write, changed], {key: before | change})
+    assert assess(record).grade is grade
+    assert ("bookkeeping" in str(unfinished_work(record, 1))) == (grade is Grade.IDLE)

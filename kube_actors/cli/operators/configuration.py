@@ -4,24 +4,41 @@ They are put before the user's own on the command line, so a replay command need
 """
 
 import shlex
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 from click.core import ParameterSource
 
+from kube_actors.cli.operators.deployment import make_deployment
+from kube_actors.cli.operators.once import RESULTS, once
+from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import InputPath
+
+if TYPE_CHECKING:
+    from kube_actors.operators import OperatorTest
+    from kube_actors.operators.discovery import Choice
 
 DEFAULT_FILE = Path("kube-actors-test.yaml")
 Setting = tuple[str, str | bool]
 """An option's name without dashes, and one value."""
 
 _ARGUMENTS = "arguments"
-_ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins")
+_ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins", "record")
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
-_OF_PYTHON = ("python", "interpreter", "workdir", "copy")
+_RUNS = ("seed", "seeds", "runs", "point")
+_OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "quiet_s", "settle_s")
+_AS_TYPED = ("env", "set", _ARGUMENTS)
+_TO_COMPLETE = (
+    "example: FILE         # a custom resource that the operator acts on",
+    "step: [FILE]          # or any other objects",
+    "setup: [FILE]         # the CRDs, Secrets and other objects that it needs",
+    "env: {NAME: VALUE}    # its variables",
+    "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
+)
 _MERGED = ("env", "set", "values", "setup", "copy", "ignore")
 _OPTIONS = (
     click.option(
@@ -72,25 +89,53 @@ class ConfiguredCommand(click.Command):
         return self._finish(ctx)
 
     def _discover(self, ctx: click.Context) -> Any:
-        from kube_actors.operators import NeedsProcess
+        from kube_actors.api import StatusError
+        from kube_actors.operators import NeedsProcess, discovery, read_deployment
 
-        completed = self._with(ctx, _discovered(ctx, as_process=False))
-        # Only with its deployment is a process kept off the machine's network.
-        may_switch = "from" in _given(completed) and _given(ctx).keys().isdisjoint(_OF_PYTHON)
+        given = _given(ctx)
         try:
-            return self._finish(completed)
+            if "dry-run" in given:
+                return self._finish(self._with(ctx, _shown(ctx, discovery.discover(given))))
+            candidates = discovery.Candidates(given, partial(once, read_deployment))
+            selection = discovery.Selection(
+                candidates, partial(self._trial_test, ctx), partial(echo, err=True)
+            )
+            choices = selection.choose()
+        except discovery.NothingWorks as error:
+            _give_up(self._with(ctx, [each[:2] for each in _adapted(ctx, error.choices)]), error)
+        except (ValueError, OSError, StatusError) as error:
+            ctx.fail(str(error))
+        try:
+            return self._finish(self._with(ctx, _shown(ctx, choices)))
         except click.UsageError as error:
-            if not (may_switch and isinstance(error.__context__, NeedsProcess)):
+            # A later scenario may do what the trial did not.
+            process = isinstance(error.__context__, NeedsProcess) and selection.as_process()
+            if not process:
                 raise
             echo(error.message, err=True)
-        return self._finish(self._with(ctx, _discovered(ctx, as_process=True)))
+        return self._finish(self._with(ctx, _shown(ctx, process)))
+
+    def _trial_test(self, ctx: click.Context, choices: "Sequence[Choice]") -> "OperatorTest":
+        """Return the operator and the cluster of a candidate. Raises ValueError."""
+        from kube_actors.operators import OperatorTest
+
+        try:
+            options = dict(self._with(ctx, [choice[:2] for choice in choices]).params)
+            runner = make_runner(options["operator"], options["python"], options["pace"], options)
+            deployment = make_deployment(options)
+        except click.UsageError as error:
+            raise ValueError(error.message) from None
+        cluster = {name: options[name] for name in _OF_TRIALS if options[name] not in (None, ())}
+        # With a step, the installation's own custom objects are a part of the set-up.
+        return OperatorTest(runner, deployment=deployment, steps=["wait 1s"], **cluster)
 
     def _finish(self, ctx: click.Context) -> Any:
         given, settings = _given(ctx), list(_settings(ctx))
         if "save-config" in given:
-            _save(ctx, [setting for setting in settings if setting[0] not in _ONE_RUN])
+            _save(ctx, _file_text(ctx))
         if "dry-run" in given:
-            echo(shlex.join(["kube-actors", "test", *_words(ctx, settings, [])]))
+            action = [f"--record={given['record']}"] if "record" in given else []
+            echo(shlex.join(["kube-actors", "test", *_words(ctx, settings, action)]))
             return None
         return self._run(ctx)
 
@@ -99,7 +144,10 @@ class ConfiguredCommand(click.Command):
         if taken & {"python", "operator"}:
             taken |= {"python", "operator"}
         added = [setting for setting in settings if setting[0] not in taken]
-        return self.make_context(ctx.info_name, _words(ctx, added, ctx.meta[_key(ctx)]), ctx.parent)
+        words = _words(ctx, added, ctx.meta[_key(ctx)])
+        completed = self.make_context(ctx.info_name, words, ctx.parent)
+        completed.meta[RESULTS] = ctx.meta.setdefault(RESULTS, {})
+        return completed
 
     def _run(self, ctx: click.Context) -> Any:
         for name in ("config", "discover", "save_config", "dry_run"):
@@ -144,38 +192,66 @@ def _words(ctx: click.Context, settings: Sequence[Setting], own: Sequence[str]) 
     return [*words, *own, *(["--"] if arguments and "--" not in own else []), *arguments]
 
 
-def _discovered(ctx: click.Context, *, as_process: bool) -> list[Setting]:
-    from kube_actors.api import StatusError
-    from kube_actors.operators.discovery import discover
+def _adapted(ctx: click.Context, choices: "Iterable[Choice]") -> "Iterator[Choice]":
+    """Yield the choices that the user has left open, in the form that the user's search takes."""
+    from kube_actors.operators.discovery import Choice
 
-    given, settings = _given(ctx), list[Setting]()
+    given, has_steps = _given(ctx), False
     # Generated scenarios choose their own runs.
-    has_runs = any(
-        given.get(name, 0) not in (0, "0") for name in ("seed", "seeds", "runs", "point")
-    )
-    try:
-        for option, value, reason in discover(given, as_process=as_process):
-            if option in given and option not in _MERGED:
-                continue
-            if not settings:
-                echo("found in this repository (--save-config keeps it):", err=True)
-            settings.append(("step" if option == "example" and has_runs else option, value))
-            echo(f"  {shlex.join(_words(ctx, settings[-1:], []))}  # {reason}", err=True)
-    except (ValueError, OSError, StatusError) as error:
-        ctx.fail(str(error))
+    has_runs = any(given.get(name, 0) not in (0, "0") for name in _RUNS)
+    for choice in choices:
+        has_steps |= choice.option == "step"
+        if choice.option == "example" and has_runs:
+            yield choice._replace(option="step")
+        elif choice.option not in given or choice.option in _MERGED:
+            yield choice
+    if has_steps and given.keys().isdisjoint((*_RUNS, "inject", "explore")):
+        yield Choice("explore", True, "scenarios are generated only for custom resources")
+        if "time" not in given:
+            yield Choice("time", "5m", "as with an example")
+
+
+def _shown(ctx: click.Context, choices: "Iterable[Choice]") -> list[Setting]:
+    settings = list[Setting]()
+    for option, value, reason in _adapted(ctx, choices):
+        if not settings:
+            echo("found in this repository (--save-config keeps it):", err=True)
+        settings.append((option, value))
+        echo(f"  {shlex.join(_words(ctx, settings[-1:], []))}  # {reason}", err=True)
     return settings
+
+
+def _give_up(ctx: click.Context, error: Exception) -> NoReturn:
+    """Print why no candidate works, and the options of the closest as a file to complete."""
+    text = _file_text(ctx)
+    text += "".join(f"# {line}\n" for line in _TO_COMPLETE if line.split(":")[0] not in _given(ctx))
+    lines = [
+        *f"error: {error}".splitlines(),
+        "",
+        f"Complete this, and save it as {DEFAULT_FILE}:",
+        "",
+    ]
+    lines += text.splitlines()
+    if "record" not in _given(ctx):
+        lines += ["", "Or record the inputs from your end-to-end test, or from a shell:"]
+        lines.append("  kube-actors test --record -- COMMAND")
+    echo(*lines, err=True)
+    if "save-config" in _given(ctx):
+        _save(ctx, text)
+    ctx.exit(2)
 
 
 def _read_file(ctx: click.Context, path: Path) -> list[Setting]:
     from kube_actors.serialization import InputError, read_document
 
     try:
-        return read_document(path).convert(lambda value: list(_parse(ctx, value)))
+        document = read_document(path)
+        return document.convert(lambda value: list(_parse(ctx, value, document.as_typed())))
     except InputError as error:
         ctx.fail(str(error))
 
 
-def _parse(ctx: click.Context, options: Any) -> Iterator[Setting]:
+def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
     from difflib import get_close_matches
 
     known = {name: option for name, option in _parameters(ctx).items() if name not in _ACTIONS}
@@ -187,10 +263,21 @@ def _parse(ctx: click.Context, options: Any) -> Iterator[Setting]:
                 f"; did you mean {close}?" for close in get_close_matches(name, known, 1)
             )
             raise ValueError(f"{name}: there is no such option{hint}")
+        if name == "set" and isinstance(given, dict):
+            _warn_of_true_strings(typed[name], given)
+        if name in _AS_TYPED and given is not None:
+            given = typed[name]
         try:
             yield from ((name, value) for value in _values(ctx, known[name], given))
         except click.BadParameter as error:
             raise ValueError(f"{name}: {error.message}") from None
+
+
+def _warn_of_true_strings(typed: Mapping[str, Any], parsed: Mapping[str, Any]) -> None:
+    for key, text in typed.items():
+        if parsed.get(key) is False and str(text).lower() != "false":
+            problem = f"Helm takes {key}={text} for a string, which counts as true"
+            echo(f"warning: set: {problem}: write false, or quote it", err=True)
 
 
 def _values(ctx: click.Context, parameter: click.Parameter, given: Any) -> list[str | bool]:
@@ -215,16 +302,21 @@ def _word(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _save(ctx: click.Context, settings: Sequence[Setting]) -> None:
+def _file_text(ctx: click.Context) -> str:
     from kube_actors.api.manifest import dump_yaml
 
     options: dict[str, Any] = {}
-    for name, value in settings:
+    for name, value in _settings(ctx):
         is_list = name == _ARGUMENTS or _parameters(ctx)[name].multiple
-        options[name] = [*options.get(name, ()), value] if is_list else value
+        if name not in _ONE_RUN:
+            options[name] = [*options.get(name, ()), value] if is_list else value
     heading = "# The options of `kube-actors test`. Paths are relative to where it runs.\n"
+    return heading + dump_yaml(options)
+
+
+def _save(ctx: click.Context, text: str) -> None:
     try:
-        DEFAULT_FILE.write_text(heading + dump_yaml(options), encoding="utf-8")
+        DEFAULT_FILE.write_text(text, encoding="utf-8")
     except OSError as error:
         ctx.fail(f"--save-config: {DEFAULT_FILE} cannot be written: {error.strerror}")
     echo(f"saved to {DEFAULT_FILE}", err=True)

@@ -5,7 +5,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.operators.once import once
+from kube_actors.cli.parameters import InputPath, Manifest
 
 if TYPE_CHECKING:
     from kube_actors.operators import Deployment
@@ -15,7 +16,7 @@ _OPTIONS = (
         "--from",
         "sources",
         multiple=True,
-        type=InputPath(dir_okay=True),
+        type=Manifest(dir_okay=True),
         help="The operator's Helm chart, kustomization or manifests. It is installed, and the "
         "operator gets its Deployment's environment, arguments, volumes, account and webhooks.",
     ),
@@ -70,7 +71,8 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
             )
         return None
     try:
-        return read_deployment(
+        return once(
+            read_deployment,
             sources,
             name=workload or "",
             namespace=namespace or "",

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.operators.once import once
 from kube_actors.cli.output import echo
 
 if TYPE_CHECKING:
@@ -18,14 +19,16 @@ def _parse_copy(text: str) -> tuple[str, str]:
     return f"/{target}", source
 
 
-def _build(command: str) -> None:
+def _build(command: str) -> str:
+    """Run the build, and describe its failure if it fails."""
     import subprocess
 
     echo(f"building: {command}", err=True)
     done = subprocess.run(command, shell=True, capture_output=True, check=False)
     if done.returncode:
         output = (done.stdout + done.stderr).decode(errors="replace")[-2000:]
-        raise click.UsageError(f"--build failed with exit code {done.returncode}\n{output}".strip())
+        return f"--build failed with exit code {done.returncode}\n{output}".strip()
+    return ""
 
 
 def make_runner(
@@ -48,8 +51,8 @@ def make_runner(
     if python and skip_idle is not None:
         raise click.UsageError("--skip-idle needs --operator: --python runs on virtual time")
     workdir, copies = options.pop("workdir"), dict(map(_parse_copy, options.pop("copy")))
-    if build := options.pop("build"):
-        _build(build)
+    if (build := options.pop("build")) and (failure := once(_build, build)):
+        raise click.UsageError(failure)
     if python:
         return operators.Program(
             python, env, args=arguments, interpreter=interpreter, workdir=workdir, copies=copies

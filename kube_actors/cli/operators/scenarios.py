@@ -8,23 +8,16 @@ import click
 
 from kube_actors.cli.campaign_options import CampaignOptions
 from kube_actors.cli.output import echo, show_progress
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import Manifest
 
 if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest, Verdict
 
 
-class _Manifest(InputPath):
-    """A file, or its objects written out in braces."""
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        return value if str(value).startswith("{") else super().convert(value, param, ctx)
-
-
 _OPTIONS = (
     click.option(
         "--example",
-        type=_Manifest(),
+        type=Manifest(),
         help="A custom resource. Scenarios are generated from it and its CRD, and explored.",
     ),
     click.option(

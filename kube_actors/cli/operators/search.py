@@ -15,7 +15,7 @@ from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
 from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options, suggest_stand_ins
 from kube_actors.cli.output import echo, show_progress
-from kube_actors.cli.parameters import NODES, InputPath, Number
+from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
 
 _INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
@@ -57,7 +57,7 @@ _SEEDS = 20
 @click.option(
     "--setup",
     multiple=True,
-    type=_INPUT,
+    type=Manifest(dir_okay=True),
     help="Manifests, a chart or a kustomization to apply first; their custom objects are step 1.",
 )
 @click.option(

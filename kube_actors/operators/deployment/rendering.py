@@ -14,6 +14,7 @@ from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.client import objects_of
 from kube_actors.host import run_child
+from kube_actors.operators.deployment.dependencies import with_dependencies
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
@@ -79,20 +80,8 @@ def render(
             *(f"--values={values_file}" for values_file in values),
             *(f"--set={setting}" for setting in settings),
         ]
-        # Helm installs a chart's crds/ before it renders the templates.
-        chart_crds = _chart_crds(chart)
-        options += [f"--api-versions={name}" for name in _api_versions([*installed, *chart_crds])]
-        arguments = [
-            "template",
-            _release_name(chart),
-            str(chart.absolute()),
-            "--include-crds",
-            *options,
-        ]
-        objects = _run_renderer(chart, "helm", arguments)
-        if any(map(_is_removed, objects)):
-            with suppress(ValueError):  # The API's rejection of the object says more.
-                objects = _render_online(chart, arguments, [*installed, *chart_crds, *objects])
+        with with_dependencies(chart) as complete:
+            objects = _render_chart(chart, complete, options, installed)
         for obj in (obj for obj in objects if _hooks(obj) & _INSTALL_HOOKS):
             if not _is_installed(obj):
                 warn(f"the hook {obj['kind'].lower()}/{obj['metadata'].get('name')} does not run")
@@ -106,6 +95,21 @@ def render(
             _run_renderer(folder, "kubectl", ["kustomize", str(folder.absolute())])
         )
     return objects_of(source)
+
+
+def _render_chart(
+    chart: Path, complete: Path, options: Sequence[str], installed: Sequence[Object]
+) -> list[Object]:
+    """Render ``complete``, which is ``chart`` with its dependencies."""
+    # Helm installs a chart's crds/ before it renders the templates.
+    known = [*installed, *_chart_crds(chart, complete)]
+    arguments = ["template", _release_name(chart), str(complete.absolute()), "--include-crds"]
+    arguments += [*options, *(f"--api-versions={name}" for name in _api_versions(known))]
+    objects = _run_renderer(chart, "helm", arguments)
+    if any(map(_is_removed, objects)):
+        with suppress(ValueError):  # The API's rejection of the object says more.
+            return _render_online(chart, arguments, [*known, *objects])
+    return objects
 
 
 def in_install_order(objects: Sequence[Object]) -> list[Object]:
@@ -182,9 +186,9 @@ def _render_online(chart: Path, arguments: Sequence[str], known: Sequence[Object
         return _run_renderer(chart, "helm", [*arguments, *online], KUBECACHEDIR=cache)
 
 
-def _chart_crds(chart: Path) -> list[Object]:
+def _chart_crds(chart: Path, complete: Path) -> list[Object]:
     """Return the CRDs in the crds/ of a chart and its subcharts."""
-    output = _output(chart, "helm", ["show", "crds", str(chart.absolute())])
+    output = _output(chart, "helm", ["show", "crds", str(complete.absolute())])
     # Some versions of Helm put no separator between the files.
     with suppress(MalformedManifest):
         return parse_manifest(re.sub(rb"(?m)^(?=apiVersion:)", b"---\n", output))

@@ -1,10 +1,12 @@
 """Finds, in an operator's repository, the options with which ``kube-actors test`` runs it.
 
-It looks for the installation, the program and a sample object, and gives a reason for each choice.
-It reads files and renders charts, but runs none of the repository's code and writes nothing.
+``Candidates`` ranks installations, programs and inputs from the files alone, and ``discover``
+returns the first of each. ``Selection`` tries them in short runs, supplies what is missing,
+and keeps the first with which it does real work. Every choice comes with its reason.
 """
 
-from kube_actors.operators.discovery.choices import discover
+from kube_actors.operators.discovery.choices import Candidates, discover
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered
+from kube_actors.operators.discovery.selection import NothingWorks, Selection
 
-__all__ = ["Choice", "NotDiscovered", "discover"]
+__all__ = ["Candidates", "Choice", "NotDiscovered", "NothingWorks", "Selection", "discover"]

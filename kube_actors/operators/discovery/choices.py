@@ -1,25 +1,130 @@
-"""Completes the options that the user has given with those that the repository shows."""
+"""Ranks the options that a repository offers for those that the user has not given."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache, cached_property
+from itertools import islice
 from pathlib import Path
 from typing import Any
+
+from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.operators.definition import has_custom_group
 from kube_actors.operators.deployment import Deployment, defined_kinds, read_deployment, render
-from kube_actors.operators.discovery.installation import find_definitions, find_installation
-from kube_actors.operators.discovery.program import find_program, watched_namespace
+from kube_actors.operators.discovery import made_up
+from kube_actors.operators.discovery.inputs import Inputs, inline, input_options
+from kube_actors.operators.discovery.installation import find_definitions, find_installations
+from kube_actors.operators.discovery.observation import Observation, Watch, served_kinds
+from kube_actors.operators.discovery.program import find_programs, watched_namespace
 from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
-from kube_actors.operators.discovery.samples import find_sample
 
+_INSTALLATIONS_MAX, _PROGRAMS_MAX = 3, 4
 _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
+_NEED_INSTALLATION = {"values", "set", "namespace", "deployment", "no-args", "host-network"}
+
+
+@frozen
+class Candidate:
+    """One way to run the operator. ``extras`` are the further options of its cluster and pod."""
+
+    installation: Sequence[Choice]
+    program: Sequence[Choice]
+    extras: Sequence[Choice]
+    deployment: Deployment | None
+
+    @property
+    def choices(self) -> list[Choice]:
+        """All its options."""
+        return [*self.installation, *self.program, *self.extras]
+
+    def __str__(self) -> str:
+        programs = [c.value for c in self.program if c.option in ("python", "operator")]
+        text = f"`{programs[0]}`" if programs else "the operator"
+        if self.deployment is None:
+            return f"{text} without an installation"
+        return f"{text} from {self.installation[0].value}" if self.installation else text
+
+
+class Candidates:
+    """The ways to run the operator in the working directory, the likeliest first.
+
+    It reads files and renders charts, but runs none of the repository's code and writes nothing.
+
+    Args:
+        given: The values of the user's options, by their names without dashes.
+        read: Replaces ``read_deployment``, to share its results.
+    """
+
+    def __init__(
+        self, given: Mapping[str, Any], read: Callable[..., Deployment] | None = None
+    ) -> None:
+        self.given = given
+        self.repository = Repository()
+        self.inputs = Inputs(self.repository)
+        self._read_deployment = read or cache(read_deployment)
+        self.setup = render(list(given["setup"])) if "setup" in given else []
+        has_inputs = given.keys() & {"example", "step", "record"}
+        self.needs_inputs = not (has_inputs or any(map(has_custom_group, self.setup)))
+
+    def ranked(self, passed_over: Callable[[str], None]) -> Iterator[Candidate]:
+        """Yield the candidates; ``passed_over`` gets the error of each chart that does not render.
+
+        Raises:
+            NotDiscovered: No program was found.
+            ValueError: The user's own manifests cannot be rendered.
+        """
+        given = self.given
+        for installation in self._installations(passed_over):
+            deployment = self._read(installation) if installation or "from" in given else None
+            extras = []
+            if "nodes" not in given and _ANTI_AFFINITY.search(self.repository.source):
+                extras.append(Choice("nodes", "3", "its source gives pods an anti-affinity"))
+            if not _has_definitions([*(deployment.objects if deployment else ()), *self.setup]):
+                extras += (choice for choice, _ in self.definitions)
+            if given.keys() & {"python", "operator"}:
+                yield Candidate(installation, [], extras, deployment)
+                continue
+            for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
+                yield Candidate(installation, program, extras, deployment)
+
+    @cached_property
+    def definitions(self) -> list[tuple[Choice, list[Object]]]:
+        """The options that install the repository's CRDs, each with its objects."""
+        reason = "it has CRDs that nothing else installs"
+        return [
+            (Choice("setup", path.as_posix(), reason), objects)
+            if is_whole
+            else (Choice("setup", inline(objects), f"the CRDs of {path.as_posix()}"), objects)
+            for path, objects, is_whole in find_definitions(self.repository)
+        ]
+
+    def _installations(self, passed_over: Callable[[str], None]) -> Iterator[list[Choice]]:
+        if "from" not in self.given:
+            found = find_installations(self.repository, self._read, passed_over)
+            yield from islice(found, _INSTALLATIONS_MAX)
+        if "from" in self.given or self.given.keys().isdisjoint(_NEED_INSTALLATION):
+            yield []
+
+    def _read(self, choices: Sequence[Choice]) -> Deployment:
+        def chosen(option: str) -> list[str]:
+            return [str(choice.value) for choice in choices if choice.option == option]
+
+        given = self.given
+        return self._read_deployment(
+            tuple(given.get("from") or map(Path, chosen("from"))),
+            name=given.get("deployment") or "".join(chosen("deployment")),
+            namespace=given.get("namespace") or "".join(chosen("namespace")),
+            values=tuple(given.get("values", ())),
+            settings=(*chosen("set"), *given.get("set", ())),
+            no_args="no-args" in given,
+            host_network="host-network" in given,
+        )
 
 
 def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[Choice]:
-    """Yield the options that ``given`` lacks for the repository in the working directory.
+    """Yield the likeliest options that ``given`` lacks, without running anything.
 
     ``given`` has the values of the user's options, by their names without dashes. With
     ``as_process``, a Python operator is run by ``--operator``.
@@ -28,51 +133,52 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
         NotDiscovered: The program or a sample was not found; the choices before it are valid.
         ValueError: The user's own manifests cannot be rendered.
     """
-    repository = Repository()
-
-    @cache
-    def read_once(options: tuple[tuple[str, Any], ...]) -> Deployment:
-        return read_deployment(
-            given.get("from") or [Path(value) for name, value in options if name == "from"],
-            name=given.get("deployment", ""),
-            namespace=given.get("namespace") or dict(options).get("namespace", ""),
-            values=given.get("values", ()),
-            settings=[*(value for name, value in options if name == "set"), *given.get("set", ())],
-        )
-
-    def read(choices: Sequence[Choice]) -> Deployment:
-        return read_once(tuple(choice[:2] for choice in choices))
-
-    installation = [] if "from" in given else find_installation(repository, read)
-    yield from installation
-    deployment = read(installation) if installation or "from" in given else None
-    is_named = given.keys() & {"python", "operator"}
-    program = [] if is_named else list(find_program(repository, deployment))
-    yield from to_process(program) if as_process else program
-    if "nodes" not in given and _spreads_pods(repository):
-        yield Choice("nodes", "3", "its source gives pods an anti-affinity")
-    setup = render(list(given["setup"])) if "setup" in given else []
-    definitions = _own_definitions([*(deployment.objects if deployment else ()), *setup])
-    if not definitions:
-        for path, objects in find_definitions(repository):
-            definitions += _own_definitions(objects)
-            yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
-    if given.keys() & {"example", "step"} or any(map(has_custom_group, setup)):
+    candidates, errors = Candidates(given), list[str]()
+    first = next(candidates.ranked(errors.append), None)
+    if first is None or (errors and not first.deployment):
+        raise no_installation(errors)
+    yield from first.installation
+    yield from to_process(first.program) if as_process else first.program
+    yield from first.extras
+    if not candidates.needs_inputs:
         return
-    namespace = watched_namespace(program, deployment)
-    if not (sample := find_sample(repository, definitions, namespace)):
+    seen = _expected_observation(candidates, first)
+    ranked = candidates.inputs.custom(seen)
+    ranked = ranked or [each for each in candidates.inputs.built_in(seen) if not each.is_made_up]
+    if not ranked:
         raise NotDiscovered(
             "no sample object was found: give a custom resource with --example FILE, "
             "or any objects that the operator acts on with --step FILE"
         )
-    yield sample
+    yield from input_options(ranked[0], ranked)
 
 
-def _spreads_pods(repository: Repository) -> bool:
-    sources = (*repository.sources(".go"), *repository.sources(".py"))
-    return any(_ANTI_AFFINITY.search(repository.text(path)) for path in sources)
+def no_installation(errors: Sequence[str]) -> NotDiscovered:
+    """Return the error for a repository none of whose installations can be rendered."""
+    problem = errors[0] if errors else "no chart or Deployment was found"
+    return NotDiscovered(
+        f"{problem}; --set and --values pass values, and --from names other manifests"
+    )
 
 
-def _own_definitions(objects: Sequence[Object]) -> list[Object]:
-    definitions = filter(defined_kinds, objects)
-    return [crd for crd in definitions if "KopfPeering" not in str(crd["spec"]["names"]["kind"])]
+def _expected_observation(candidates: Candidates, candidate: Candidate) -> Observation:
+    """Guess what a trial would see. Without CRDs, the operator installs those that it names."""
+    deployment = candidate.deployment
+    objects = [*(deployment.objects if deployment else ()), *candidates.setup]
+    if not _has_definitions(objects):
+        objects += (crd for _, definitions in candidates.definitions for crd in definitions)
+    if not _has_definitions(objects):
+        objects += (
+            made_up.open_definition(obj["apiVersion"], obj["kind"])
+            for sample in candidates.inputs.samples(r"\w+")
+            for obj in filter(has_custom_group, sample.objects)
+            if obj["apiVersion"].partition("/")[0] in candidates.repository.source
+        )
+    kinds = served_kinds(objects)
+    namespace = watched_namespace(candidate.program, deployment)
+    watches = [Watch(kind.group, kind.plural, namespace) for kind in kinds]
+    return Observation(kinds, watches, deployment.namespace if deployment else "default")
+
+
+def _has_definitions(objects: Sequence[Object]) -> bool:
+    return any("KopfPeering" not in str(kind) for obj in objects for _, kind in defined_kinds(obj))

@@ -4,53 +4,89 @@ import os
 import re
 import shlex
 import shutil
+from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
 
+_OUTPUTS = ("bin", ".", "build/_output/bin")
 _MANAGER = re.compile(r"NewManager\(|manager\.New\(|sharedmain\.|InformerFactory|InClusterConfig")
 
 
-def find_go_program(repository: Repository, executable: str) -> list[Choice]:
-    """Return the options that build and run the operator; none if there is no main package.
+def find_go_programs(repository: Repository, executable: str) -> Iterator[list[Choice]]:
+    """Yield the options that build and run each likely main package, and those of built binaries.
 
-    ``executable`` is the program's name in its image, if known. Raises NotDiscovered.
+    ``executable`` is the program's name in its image, if known. Raises NotDiscovered if there is a
+    main package, but no way to run it.
     """
-    modules = {path.parent for path in repository.named(r"go\.mod")}
-    mains = [
-        path
-        for path in repository.sources(".go")
-        if modules.intersection(path.parents) and "\nfunc main()" in repository.text(path)
-    ]
-    if not mains:
-        return []
-    main = max(
-        mains,
-        key=lambda path: (
+
+    def signs(path: Path) -> tuple[bool, ...]:
+        return (
             bool(executable) and path.parent.name == executable,
             bool(_MANAGER.search(repository.text(path))),
             bool(re.search("manager|operator|controller", path.parent.name)),
-        ),
+        )
+
+    mains = [path for path in repository.sources(".go") if "\nfunc main()" in repository.text(path)]
+    mains.sort(key=signs, reverse=True)
+    problems = []
+    # A build takes long, so a second package needs a sign of being an operator.
+    likely = mains[:1] + [main for main in mains[1:2] if any(signs(main))]
+    for main in likely:
+        module = next((folder for folder in main.parents if (folder / "go.mod").is_file()), Path())
+        has_module = any((folder / "go.mod").is_file() for folder in main.absolute().parents)
+        package = "/".join((".", *main.parent.relative_to(module).parts))
+        output = "bin/manager" if main == mains[0] else f"bin/manager-{main.parent.name or 'main'}"
+        chdir_option = ["-C", module.as_posix()] if module.parts else []
+        build = shlex.join(["go", "build", *chdir_option, "-o", output, package])
+        data = main.parent / "kodata"
+        variable = Choice("env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this into the image")
+        env = [variable] if data.is_dir() else []
+        names = (executable, Path(output).name, main.absolute().parent.name, Path.cwd().name)
+        paths = (module / folder / name for folder in _OUTPUTS for name in names)
+        binary = next((path for path in paths if path.is_file() and os.access(path, os.X_OK)), None)
+        if has_module and shutil.which("go"):
+            yield [
+                *env,
+                Choice("build", build, f"{main.as_posix()} starts the manager"),
+                Choice("operator", _command(module / output), "the result of that build"),
+            ]
+        elif binary:
+            obstacle = "go is not on the PATH" if has_module else "there is no go.mod"
+            yield [*env, Choice("operator", _command(binary), f"{obstacle} to rebuild it")]
+        elif shutil.which("go"):
+            reason = "it has no go.mod, so a copy is built"
+            yield [
+                *env,
+                Choice("build", _build_without_module(repository, output, package), reason),
+                Choice("operator", _command(Path(output)), "the result of that build"),
+            ]
+        else:
+            problems.append(f"the operator is not built, and go is not on the PATH: run `{build}`")
+    if problems:
+        raise NotDiscovered(problems[0])
+
+
+def _build_without_module(repository: Repository, output: str, package: str) -> str:
+    """Return a command that builds a copy: in a GOPATH if it is vendored, or as a new module."""
+    packages = {path.parent.as_posix() for path in repository.sources(".go")}
+    imports = set(re.findall(r'"(\w[\w.-]*(?:/\w[\w.-]*)+)"', repository.source))
+    roots = Counter(
+        path.removesuffix(f"/{own}")
+        for path in sorted(imports)
+        for own in packages
+        if path.endswith(f"/{own}") and not Path("vendor", path).exists() and "k8s.io" not in path
     )
-    module = next(folder for folder in main.parents if folder in modules)
-    package = "/".join((".", *main.parent.relative_to(module).parts))
-    chdir_option = ["-C", module.as_posix()] if module.parts else []
-    build = shlex.join(["go", "build", *chdir_option, "-o", "bin/manager", package])
-    data = main.parent / "kodata"
-    variable = Choice("env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this into the image")
-    env = [variable] if data.is_dir() else []
-    if shutil.which("go"):
-        return [
-            *env,
-            Choice("build", build, f"{main.as_posix()} starts the manager"),
-            Choice("operator", _command(module / "bin/manager"), "the result of that build"),
-        ]
-    for folder in ("bin", ".", "build/_output/bin"):
-        for name in (executable, "manager", main.parent.name):
-            if (binary := module / folder / name).is_file() and os.access(binary, os.X_OK):
-                reason = "go is not on the PATH to rebuild it"
-                return [*env, Choice("operator", _command(binary), reason)]
-    raise NotDiscovered(f"the operator is not built, and go is not on the PATH: run `{build}`")
+    root = max(roots, key=roots.__getitem__, default="operator")
+    prepare = f"go mod init {root} && go mod tidy &&"
+    if Path("vendor").is_dir():
+        prepare = 'GOPATH="$t" GO111MODULE=off GOFLAGS='
+    return (
+        f"""t=$(mktemp -d) && trap 'rm -rf "$t"' EXIT && mkdir -p "$t/src/{root}" && """
+        f'cp -R ./* "$t/src/{root}" && cd "$t/src/{root}" && '
+        f'{prepare} go build -o "$OLDPWD"/{shlex.join([output, package])}'
+    )
 
 
 def _command(binary: Path) -> str:

@@ -14,9 +14,9 @@ from kube_actors.operators.deployment import (
     is_rendered,
     render,
 )
+from kube_actors.operators.discovery.made_up import open_definition, value_for
 from kube_actors.operators.discovery.repository import (
     Choice,
-    NotDiscovered,
     Repository,
     is_auxiliary,
 )
@@ -32,44 +32,75 @@ _CRD_SWITCH = re.compile(r"(install|create)crds?|crds?\.(install|create|enabled)
 Reader = Callable[[Sequence[Choice]], Deployment]
 
 
-def find_installation(repository: Repository, read: Reader) -> list[Choice]:
-    """Return the options that install the operator; none if the repository ships no workload.
+def find_installations(
+    repository: Repository, read: Reader, passed_over: Callable[[str], None]
+) -> Iterator[list[Choice]]:
+    """Yield the options of each installation, last one whose workload has no roles.
 
-    Raises NotDiscovered if there are candidates, but none of them can be rendered.
+    ``passed_over`` gets the error of each that cannot be rendered.
     """
-    errors: list[str] = []
     unbound: list[Choice] = []
     for sources in islice(_candidates(repository), _TRIES_MAX):
-        choices = [Choice("from", path.as_posix(), "it belongs with that") for path in sources]
-        choices += _crd_switches(repository, sources[0])
+        options = [Choice("from", path.as_posix(), "it belongs with that") for path in sources]
+        options += _crd_switches(repository, sources[0])
         try:
-            deployment = read(choices)
+            variants = list(_renderable(repository, options, read))
         except (ValueError, OSError, StatusError) as error:
             if not is_auxiliary(sources[0]):
-                errors.append(str(error))
+                passed_over(str(error))
             continue
-        if deployment.pod is None:
-            continue
-        name = deployment.pod["metadata"]["name"].removesuffix("-test")
-        (container,) = deployment.pod["spec"]["containers"]
-        reason = f"it has {name}, with the container {container.get('name')}"
-        if errors:
-            reason += f"; passed over {' '.join(errors[0].split())[:200]}"
-        choices[0] = choices[0]._replace(reason=reason)
-        if namespaces := _bound_namespaces(deployment):
-            if deployment.namespace not in namespaces:
-                moved = [*choices, Choice("namespace", namespaces[0], "its roles are bound there")]
-                with suppress(ValueError):  # The workload may name its own.
-                    read(moved)
-                    return moved
-            return choices
-        if not unbound and _OPERATOR.search(name) and not is_auxiliary(sources[0]):
-            unbound = choices
-    if errors:
-        raise NotDiscovered(
-            f"{errors[0]}; --set and --values pass values, and --from names other manifests"
-        )
-    return unbound
+        for choices in variants:
+            if (deployment := read(choices)).pod is None:
+                continue
+            name = deployment.pod["metadata"]["name"].removesuffix("-test")
+            (container,) = deployment.pod["spec"]["containers"]
+            reason = f"it has {name}, with the container {container.get('name')}"
+            choices[0] = choices[0]._replace(reason=reason)
+            if _bound_namespaces(deployment):
+                yield _in_bound_namespace(choices, read)
+            elif not unbound and _OPERATOR.search(name) and not is_auxiliary(sources[0]):
+                unbound = choices
+    if unbound:
+        yield unbound
+
+
+def _renderable(
+    repository: Repository, choices: list[Choice], read: Reader
+) -> Iterator[list[Choice]]:
+    """Yield the options with the values that a chart requires, once for each likely workload."""
+    try:
+        read(choices)
+    except ValueError as error:
+        if names := re.match("which of (.*) is the operator", str(error)):
+            for name in sorted(names[1].split(", "), key=lambda name: not _OPERATOR.search(name)):
+                yield [*choices, Choice("deployment", name, "one of several")]
+            return
+        value = _required_value(repository, Path(str(choices[0].value)), str(error))
+        if value is None or value in choices:
+            raise
+        yield from _renderable(repository, [*choices, value], read)
+    else:
+        yield choices
+
+
+def _required_value(repository: Repository, chart: Path, error: str) -> Choice | None:
+    """Make up the value that the line of a template in Helm's error requires."""
+    if place := re.search(r"\([^/()]+/(templates/[^:]+):(\d+)", error):
+        line = "".join(repository.text(chart / place[1]).splitlines()[int(place[2]) - 1 :][:1])
+        if "required" in line and (key := re.search(r"\.Values\.([\w.]*\w)", line)):
+            reason = "the chart requires it; the value is made up"
+            return Choice("set", f"{key[1]}={value_for(key[1])}", reason)
+    return None
+
+
+def _in_bound_namespace(choices: list[Choice], read: Reader) -> list[Choice]:
+    deployment = read(choices)
+    if deployment.namespace not in (namespaces := _bound_namespaces(deployment)):
+        moved = [*choices, Choice("namespace", namespaces[0], "its roles are bound there")]
+        with suppress(ValueError):  # The workload may name its own.
+            read(moved)
+            return moved
+    return choices
 
 
 def _candidates(repository: Repository) -> Iterator[list[Path]]:
@@ -143,8 +174,11 @@ def _crd_switches(repository: Repository, source: Path) -> Iterator[Choice]:
                 yield Choice("set", f"{path}=true", "the chart leaves out its CRDs by default")
 
 
-def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object]]]:
-    """Yield the files and charts that hold only CRDs, with their objects; each CRD comes once."""
+def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object], bool]]:
+    """Yield the files and charts with CRDs, those CRDs, and whether the path holds just them.
+
+    Each CRD comes once. Only if no file holds just CRDs are they taken out of other manifests.
+    """
     known: set[str] = set()
     charts = [chart for chart in repository.charts if "crd" in chart.name]
     for path in (*repository.manifests(CRD), *charts):
@@ -154,4 +188,25 @@ def find_definitions(repository: Repository) -> Iterator[tuple[Path, list[Object
         names = {obj["metadata"]["name"] for obj in objects}
         if objects and known.isdisjoint(names) and all(map(defined_kinds, objects)):
             known |= names
-            yield path, objects
+            yield path, objects, True
+    if known:
+        return
+    for path in repository.manifests(CRD, lambda path: not is_auxiliary(path)):
+        new = (obj for obj in repository.objects(path) if obj["metadata"]["name"] not in known)
+        if objects := list(filter(defined_kinds, map(_in_served_version, new))):
+            known |= {obj["metadata"]["name"] for obj in objects}
+            yield path, objects, False
+
+
+def _in_served_version(obj: Object) -> Object:
+    """Replace a CRD of the removed version v1beta1 with one that has its names but no schema."""
+    with suppress(KeyError, TypeError, IndexError, AttributeError):
+        if obj["apiVersion"] == "apiextensions.k8s.io/v1beta1":
+            spec = obj["spec"]
+            version = spec.get("version") or spec["versions"][0]["name"]
+            crd = open_definition(f"{spec['group']}/{version}", spec["names"]["kind"])
+            crd["metadata"]["name"] = obj["metadata"]["name"]
+            crd["spec"] |= {"names": spec["names"], "scope": spec.get("scope", "Namespaced")}
+            crd["spec"]["versions"][0]["subresources"] = spec.get("subresources") or {}
+            return crd
+    return obj

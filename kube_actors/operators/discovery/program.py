@@ -9,7 +9,7 @@ from kube_actors.api import Object
 from kube_actors.operators.deployment import Deployment, program_arguments, split_command
 from kube_actors.operators.discovery import python
 from kube_actors.operators.discovery.dockerfile import Image, parse_dockerfile
-from kube_actors.operators.discovery.go import find_go_program
+from kube_actors.operators.discovery.go import find_go_programs
 from kube_actors.operators.discovery.python import Layout
 from kube_actors.operators.discovery.repository import (
     Choice,
@@ -26,58 +26,100 @@ _WATCH_VARIABLE = re.compile(r"WATCH(ED)?_NAMESPACES?")
 _WATCH_FLAG = re.compile(
     r"(?:--(?:watch-)?namespaces?|kopf run.* -n)[= ]([a-z\d][a-z\d-]*)(?![^ ,])"
 )
+_PYTHON_OPERATOR = re.compile(r"(?m)^(import|from) (kopf|kubernetes|kr8s|lightkube|pykube)")
+_GO_OPERATOR = re.compile(r"controller-runtime|client-go/(informers|tools/cache)|knative\.dev")
 _LAUNCH = re.compile(r"^[ \t]*(exec .*|(?:\S*/)?(?:kopf run|python[\d.]*) .*)", re.MULTILINE)
 
 
-def find_program(repository: Repository, deployment: Deployment | None) -> Iterator[Choice]:
-    """Yield the options that start the operator as its container does. Raises NotDiscovered."""
-    container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
-    env = _known_variables(container, deployment.namespace if deployment else "default")
-    layouts = list(_layouts(repository, container, env))
-    commands = [_command(layout, container, env) for layout in layouts]
-    layout = layouts[0]
-    program, arguments = commands[0]
-    python_program = python.translate(layout, program)
-    go_options = []
-    if not python_program:
-        go_options = find_go_program(repository, PurePosixPath(*program[:1]).name)
-    if not python_program and not go_options:
-        for candidate, command in zip(layouts, commands, strict=True):
-            if python_program := python.translate(candidate, command[0]):
-                layout = candidate
-                program, arguments = command
-                break
-    reason = f"its container runs {shlex.join(program)}"
-    mentions = list(arguments)
-    # The pod adds the container's own arguments, with their references resolved.
-    pod_arguments = program_arguments(
-        container.get("command") or (), container.get("args") or (), env
+def find_programs(repository: Repository, deployment: Deployment | None) -> Iterator[list[Choice]]:
+    """Yield the options of each way to start the operator, first that of its container.
+
+    Raises NotDiscovered if there is none.
+    """
+    known: list[object] = []
+    problem = (
+        "no operator was found in this directory: give either --operator COMMAND or --python FILE"
     )
-    if pod_arguments == arguments[len(arguments) - len(pod_arguments) :]:
-        arguments = arguments[: len(arguments) - len(pod_arguments)]
-    elif python_program:
-        yield Choice("no-args", True, "the entry point does not pass them on as they are")
-    if go_options:
-        yield from go_options[:-1]
-        yield go_options[-1]._replace(
-            value=f"{go_options[-1].value} {shlex.join(arguments)}".strip()
+    finder = _Finder(repository, deployment)
+    sources = [finder.in_go(), finder.in_images(slice(1, None)), finder.in_source()]
+    # Go beside a Python operator is a tool or an operand, unless it has a controller of its own.
+    is_python = _PYTHON_OPERATOR.search(repository.source)
+    if is_python and not _GO_OPERATOR.search(repository.source):
+        sources.append(sources.pop(0))
+    for programs in (finder.in_images(slice(1)), *sources):
+        try:
+            for program in programs:
+                if (options := [choice[:2] for choice in program]) not in known:
+                    known.append(options)
+                    yield program
+        except NotDiscovered as error:
+            if not (known or is_python):
+                raise
+            problem = str(error)
+    if not known:
+        raise NotDiscovered(problem)
+
+
+class _Finder:
+    """Yields the options of the programs that may be the operator of one installation."""
+
+    def __init__(self, repository: Repository, deployment: Deployment | None) -> None:
+        container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
+        env = _known_variables(container, deployment.namespace if deployment else "default")
+        self._repository = repository
+        self._env = env
+        self._overridden = _variable_names(container, deployment)
+        self._images = [
+            (layout, *_command(layout, container, env))
+            for layout in _layouts(repository, container, env)
+        ]
+        self._pod_arguments = program_arguments(
+            container.get("command") or (), container.get("args") or (), env
         )
-    else:
-        if not python_program:
-            if not (guessed := python.guess_program(repository)):
-                raise NotDiscovered(
-                    "no operator was found in this directory: "
-                    "give either --operator COMMAND or --python FILE"
+
+    def in_images(self, which: slice) -> Iterator[list[Choice]]:
+        for layout, command, arguments in self._images[which]:
+            reason = f"its container runs {shlex.join(command)}"
+            own = self._without_pod_arguments(arguments)
+            no_args = Choice("no-args", True, "the entry point does not pass them on as they are")
+            if program := python.translate(layout, command):
+                options = python.python_options(
+                    layout, program, arguments if own is None else own, reason
                 )
-            python_program, reason = guessed
-            arguments = []
-        yield from python.python_options(layout, python_program, arguments, reason)
-        yield from python.find_environment(layout)
-        yield from python.copy_options(layout, [*mentions, *(layout.image.env | env).values()])
-    overridden = _variable_names(container, deployment)
-    for name, value in layout.image.env.items():
-        if name not in overridden and not _IMAGE_ONLY_VARIABLE.fullmatch(name):
-            yield Choice("env", f"{name}={value}", "the Dockerfile sets it")
+                yield from self._in_environments(
+                    layout, [*[no_args] * (own is None), *options], arguments
+                )
+
+    def in_source(self) -> Iterator[list[Choice]]:
+        layout, _, arguments = self._images[0]
+        for program, reason in python.guess_programs(self._repository):
+            options = list(python.python_options(layout, program, [], reason))
+            yield from self._in_environments(layout, options, arguments)
+
+    def in_go(self) -> Iterator[list[Choice]]:
+        layout, command, arguments = self._images[0]
+        own = self._without_pod_arguments(arguments)
+        for *options, last in find_go_programs(self._repository, PurePosixPath(*command[:1]).name):
+            line = f"{last.value} {shlex.join(arguments if own is None else own)}".strip()
+            yield [*options, last._replace(value=line), *self._variables(layout)]
+
+    def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
+        """Drop the arguments that the pod adds itself; None if the command does not end in them."""
+        count = len(arguments) - len(self._pod_arguments)
+        return arguments[:count] if arguments[count:] == self._pod_arguments else None
+
+    def _in_environments(
+        self, layout: Layout, options: list[Choice], arguments: list[str]
+    ) -> Iterator[list[Choice]]:
+        mentions = [*arguments, *(layout.image.env | self._env).values()]
+        rest = [*python.copy_options(layout, mentions), *self._variables(layout)]
+        for environment in python.find_environments(self._repository):
+            yield [*python.with_console_script(options, environment), *environment, *rest]
+
+    def _variables(self, layout: Layout) -> Iterator[Choice]:
+        for name, value in layout.image.env.items():
+            if name not in self._overridden and not _IMAGE_ONLY_VARIABLE.fullmatch(name):
+                yield Choice("env", f"{name}={value}", "the Dockerfile sets it")
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:

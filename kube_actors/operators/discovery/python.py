@@ -14,6 +14,7 @@ from kube_actors.operators.discovery.repository import Choice, Repository
 
 _HANDLER = re.compile(r"^@kopf\.(on|timer|daemon|index)\b", re.MULTILINE)
 _CLIENT = re.compile(r"(import|from) (kopf|kubernetes|kr8s|lightkube|pykube|easykube|kube_actors)")
+_SCRIPT = re.compile(r"""([\w-]+)["']?\s*=\s*["']?[\w.]+:[A-Za-z_]""")
 _PROJECT = r"pyproject\.toml|setup\.(py|cfg)"
 
 
@@ -93,8 +94,8 @@ def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
     return None
 
 
-def guess_program(repository: Repository) -> tuple[list[str], str] | None:
-    """Find the program from the source alone; return it with the reason."""
+def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
+    """Find programs from the source alone; yield each with the reason."""
     sources = {path: repository.text(path) for path in repository.sources(".py")}
     # A home directory may have any script somewhere below it, which must not be run.
     if not any(map(os.path.exists, (".git", "pyproject.toml", "setup.py", "requirements.txt"))):
@@ -102,15 +103,21 @@ def guess_program(repository: Repository) -> tuple[list[str], str] | None:
     clients = [path for path, text in sources.items() if _CLIENT.search(text)]
     for path in sources:
         if path.name == "__main__.py" and any(path.parent in file.parents for file in clients):
-            return _importable(path), f"{path.as_posix()} is the entry point"
+            yield _importable(path), f"{path.as_posix()} is the entry point"
     if handlers := [path for path, text in sources.items() if _HANDLER.search(text)]:
         words = [word for path in handlers for word in _importable(path)]
         program = ["-m", "kopf", "run", *words] if handlers[1:] else words
-        return program, "it registers kopf handlers"
+        yield program, "it registers kopf handlers"
+    for project in repository.named(_PROJECT) if clients else ():
+        for script in _SCRIPT.findall(repository.text(project)):
+            if script != "build-backend":
+                yield [script], f"{project.as_posix()} declares this console script"
     for path in clients:
         if re.search("main|operator|controller", path.stem):
-            return [path.as_posix()], "it uses a Kubernetes client"
-    return None
+            yield [path.as_posix()], "it uses a Kubernetes client"
+    for path in clients:
+        if "__main__" in sources[path] and re.search(r"(?i)watch|while True", sources[path]):
+            yield [path.as_posix()], "it uses a Kubernetes client"
 
 
 def _import_root(path: Path) -> Path:
@@ -149,10 +156,14 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
     """Turn the options of a program on virtual time into those of a process."""
     values = {choice.option: str(choice.value) for choice in choices}
     workdir, environment = values.get("workdir", "."), values.get("interpreter")
-    python = (
-        os.path.relpath(f"{environment}/bin/python", workdir) if environment else sys.executable
-    )
+    python = f"{environment}/bin/python" if environment else sys.executable
+    if not os.path.isabs(python):
+        python = os.path.relpath(python, workdir)
     program, *arguments = shlex.split(values["python"])
+    if _only_registers_handlers(program, arguments):
+        target = program if program == "-m" else os.path.relpath(program, workdir)
+        start = ["-m", "kopf"] if program == "-m" else ["kopf"]
+        program, *arguments = *start, "run", "--standalone", target, *arguments
     if program != "-m":
         script = os.path.join(os.path.dirname(python), program)
         program = os.path.relpath(program, workdir) if os.path.isfile(program) else script
@@ -169,6 +180,14 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
             yield choice
 
 
+def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
+    """Check for a file or module that needs ``kopf run``, which ``--python`` implies."""
+    repository = Repository()
+    name = f"{arguments[0].replace('.', '/')}.py" if program == "-m" else program
+    texts = (repository.text(path) for path in repository.files if path.match(name))
+    return any(_HANDLER.search(text) and "__main__" not in text for text in texts)
+
+
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
     """Yield the image's files that the source or ``mentions`` name by their absolute paths."""
     repository = layout.repository
@@ -183,12 +202,31 @@ def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
             yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
 
 
-def find_environment(layout: Layout) -> Iterator[Choice]:
-    """Yield the repository's virtual environment, or else the active one."""
-    projects = layout.repository.named(rf"{_PROJECT}|requirements\.txt")
-    for folder in dict.fromkeys([Path(), *(path.parent for path in projects)]):
-        for marker in sorted(folder.glob("*/pyvenv.cfg")):
-            yield Choice("interpreter", marker.parent.as_posix(), "the repository's environment")
-            return
-    if active := os.environ.get("VIRTUAL_ENV"):
-        yield Choice("interpreter", active, "the active environment")
+def find_environments(repository: Repository) -> list[list[Choice]]:
+    """List the options for the repository's virtual environments, or else for the active one."""
+    projects = repository.named(rf"{_PROJECT}|requirements\.txt")
+    folders = dict.fromkeys([Path(), *(path.parent for path in projects)])
+    own = [
+        [Choice("interpreter", marker.parent.as_posix(), "the repository's environment")]
+        for folder in folders
+        for marker in sorted(folder.glob("*/pyvenv.cfg"))
+    ]
+    active = os.environ.get("VIRTUAL_ENV")
+    return own[:2] or [[Choice("interpreter", active, "the active environment")] if active else []]
+
+
+def with_console_script(
+    options: Sequence[Choice], environment: Sequence[Choice]
+) -> Iterator[Choice]:
+    """Start kopf by its console script, as an image does, if the environment has that.
+
+    ``python -m kopf`` would put the working directory on the import path, where an operator.py
+    hides the standard module. It remains for handlers that are given as modules.
+    """
+    folder = f"{environment[0].value}/bin" if environment else os.path.dirname(sys.executable)
+    for choice in options:
+        line = str(choice.value)
+        is_kopf = choice.option == "python" and line.startswith("-m kopf run ")
+        if is_kopf and " -m " not in line and os.path.isfile(f"{folder}/kopf"):
+            choice = choice._replace(value=line.removeprefix("-m "))
+        yield choice

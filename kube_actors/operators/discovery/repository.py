@@ -4,7 +4,7 @@ import os
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from functools import cache
+from functools import cache, cached_property
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
@@ -77,11 +77,20 @@ class Repository:
         """
         mention = re.compile(rf"""(?m)(^|[{{,]\s*)["']?kind["']?\s*:\s*["']?({kinds})\b""")
         for path in filter(where, self.named(r".*\.(ya?ml|json)")):
-            if any(path.is_relative_to(chart / "templates") for chart in self.charts):
+            if self.is_template(path):
                 continue
             objects = self.objects(path) if mention.search(self.text(path)) else []
             if any(re.fullmatch(kinds, obj["kind"]) for obj in objects):
                 yield path
+
+    def is_template(self, path: Path) -> bool:
+        """Check whether a file is a template of a Helm chart."""
+        return any(path.is_relative_to(chart / "templates") for chart in self.charts)
+
+    @cached_property
+    def source(self) -> str:
+        """The text of the product's own source in Go and Python."""
+        return "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
 
     def sources(self, suffix: str) -> list[Path]:
         """Return the product's own source files."""

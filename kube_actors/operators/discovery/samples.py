@@ -1,131 +1,139 @@
-"""Finds a sample of the operator's custom resource: a manifest, or a code block of the docs."""
+"""Reads sample objects from a repository: its manifests, its docs and the source of its tests."""
 
-import json
+import ast
 import re
-from collections.abc import Iterator, Sequence
-from itertools import islice
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice, takewhile
 from pathlib import Path
 from textwrap import dedent
+from typing import Any, NamedTuple
 
 from kube_actors.api import Object
-from kube_actors.operators.definition import has_custom_group
-from kube_actors.operators.deployment import defined_kinds
-from kube_actors.operators.discovery.repository import Choice, Repository, objects_in
-from kube_actors.operators.scenarios import required_of
+from kube_actors.operators.discovery.made_up import NAME, value_for
+from kube_actors.operators.discovery.repository import Repository, is_auxiliary
+from kube_actors.serialization import InputError, parse_documents
 
+DOCS = r".+\.(mdx?|rst|adoc)"
+_MANIFESTS = r".+\.(ya?ml|json)(\.\w+)?"
 _FILES_MAX, _CHARACTERS_MAX = 200, 100_000
-_OTHER_KINDS_MAX = 3
-_BLOCKS = {
-    ".md": re.compile(r"^ *```[^\n]*\n(.*?)^ *```", re.DOTALL | re.MULTILINE),
-    ".rst": re.compile(r"::[ a-z]*\n(?: +:.*\n)*\n(( +)\S.*\n?(?:\2.*\n?|\n)*)"),
-}
-_SECONDARY = re.compile(r"Backup|Restore|Snapshot|Schedule|Autoscaler|Config(uration)?$")
-_UNSUITABLE = re.compile(r"invalid|bad|broken|fail|assert|patch|template")
+_START = re.compile(r"""(?m)(?:^( *)|(?<=["'`]))(?:apiVersion|kind): """)
+_TOP_LEVEL = re.compile(r"\s|\w+:(\s|$)|---\s*$|- |#|\.\.\.|$")
+_PLACEHOLDER = re.compile(
+    r"\$\{\w+(?::?[-=]([^}]*))?\}|\$[A-Z_]{2,}|\{\{.*?\}\}|<\w[\w .-]*>|\{[a-z_]+\}|%[sdv]"
+)
+_FIELD = re.compile(r"(?m)^([ -]*([\w./-]+): +)(.+)$")
 
 
-def find_sample(
-    repository: Repository, definitions: Sequence[Object], namespace: str
-) -> Choice | None:
-    """Choose the simplest sample of the main kind, or else make one from its schema.
+class Sample(NamedTuple):
+    """Objects that belong together. ``is_file`` says that they are exactly those of ``path``."""
 
-    Without CRDs, the operator is taken to install those whose groups its source names. The sample
-    is moved to ``namespace``, unless that is "".
-    """
-    served = {pair: crd for crd in definitions for pair in defined_kinds(crd)}
-    sources = [] if served else [*repository.sources(".py"), *repository.sources(".go")]
-
-    def is_own(obj: Object) -> bool:
-        if not has_custom_group(obj) or obj["kind"].endswith("KopfPeering"):
-            return False
-        group = obj["apiVersion"].partition("/")[0]
-        mentions_group = (group in repository.text(path) for path in sources)
-        return (obj["apiVersion"], obj["kind"]) in served or any(mentions_group)
-
-    ranked = []
-    kinds = "|".join(re.escape(str(kind)) for _, kind in served) or r"\w+"
-    for path, objects in _candidates(repository, kinds):
-        if not (custom_objects := list(filter(is_own, objects))):
-            continue
-        usable = [obj for obj in objects if obj in custom_objects or not has_custom_group(obj)]
-        if any(obj["kind"] == "CustomResourceDefinition" for obj in objects):
-            usable = custom_objects
-        usable = [_in_namespace(obj, namespace) for obj in usable]
-        is_whole = usable == objects and path.suffix not in _BLOCKS
-        value = path.as_posix() if is_whole else " ".join(map(json.dumps, usable))
-        reason = f"a sample of {custom_objects[0]['kind']}" + (
-            "" if is_whole else f", from {path.as_posix()}"
-        )
-        choice = Choice("example", value, reason)
-        ranked.append(
-            (_rank(path, custom_objects[0]), choice, custom_objects[0]["kind"], path.as_posix())
-        )
-    if not ranked:
-        for (version, kind), crd in served.items():
-            generated = _in_namespace(_from_schema(version, kind, crd), namespace)
-            reason = "no sample was found, so this is made up"
-            choice = Choice("example", json.dumps(generated), reason)
-            ranked.append((_rank(Path(), generated), choice, kind, "no sample"))
-    if not ranked:
-        return None
-    source_by_kind: dict[str, str] = {}
-    for _, _, kind, source in sorted(ranked):
-        source_by_kind.setdefault(kind, f"{kind} ({source})")
-    best = min(ranked)[1]
-    others = ", ".join(islice(source_by_kind.values(), 1, 1 + _OTHER_KINDS_MAX))
-    return best._replace(reason=f"{best.reason}; test separately: {others}") if others else best
+    path: Path
+    objects: list[Object]
+    is_file: bool = False
 
 
-def _in_namespace(obj: Object, namespace: str) -> Object:
-    if not namespace or obj["kind"] == "Namespace":
-        return obj
-    return obj | {"metadata": obj["metadata"] | {"namespace": namespace}}
+def find_samples(repository: Repository, kinds: str) -> Iterator[Sample]:
+    """Yield the samples with an object whose kind matches the regular expression ``kinds``."""
+    mention = re.compile(rf"""kind["']?\s*:\s*["']?({kinds})\b""")
+
+    def is_wanted(path: Path) -> bool:
+        text = repository.text(path)
+        is_small = len(text) < _CHARACTERS_MAX or path.stem == "README"
+        return is_small and bool(mention.search(text)) and not repository.is_template(path)
+
+    tests = list(filter(is_auxiliary, repository.named(r".+\.(py|go|sh|bats)")))
+    for paths in (repository.named(_MANIFESTS), repository.named(DOCS), tests):
+        for path in islice(filter(is_wanted, paths), _FILES_MAX):
+            for sample in _samples_in(repository, path):
+                if any(re.fullmatch(kinds, obj["kind"]) for obj in sample.objects):
+                    yield sample
 
 
-def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
-    """Make up a minimal custom resource from the fields that its CRD requires."""
-    versions = {version["name"]: version for version in crd["spec"]["versions"]}
-    version = versions[api_version.rpartition("/")[2]]
-    schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
-    body = required_of(schema)
-    if spec := (schema.get("properties") or {}).get("spec"):
-        # Schemas often fail to require the image, without which no pod can be created.
-        image = {"image"}.intersection(spec.get("properties") or ())
-        body["spec"] = required_of(spec | {"required": [*(spec.get("required") or ()), *image]})
-    head = {"apiVersion": api_version, "kind": kind, "metadata": {"name": "sample"}}
-    return head | body | head  # The head's keys come first, and its values win.
+def _samples_in(repository: Repository, path: Path) -> Iterator[Sample]:
+    text = repository.text(path)
+    if re.fullmatch(_MANIFESTS, path.name):
+        if text == _filled(text) and repository.objects(path):
+            yield Sample(path, repository.objects(path), is_file=True)
+        else:
+            yield Sample(path, _parse(text))
+        return
+    yield from (Sample(path, _parse(block)) for block in _blocks(text))
+    if path.suffix == ".py":
+        yield from (Sample(path, [obj]) for obj in _dictionaries(text))
 
 
-def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list[Object]]]:
-    """Yield the path and objects of each manifest or docs code block with one of ``kinds``.
+def _blocks(text: str) -> Iterator[str]:
+    """Yield the YAML inside other text: code blocks, here-documents and string literals."""
+    end = 0
+    while start := _START.search(text, end):
+        indent = start[1] or ""
 
-    ``kinds`` is a regular expression. Large manifests are skipped.
-    """
+        def belongs(line: str, indent: str = indent) -> bool:
+            is_indented = line.startswith(indent) and _TOP_LEVEL.match(line, len(indent))
+            return bool(is_indented) or not line.strip()
 
-    def is_small(path: Path) -> bool:
-        return len(repository.text(path)) < _CHARACTERS_MAX
-
-    for path in islice(repository.manifests(kinds, is_small), _FILES_MAX):
-        yield path, repository.objects(path)
-    for path in repository.named(r".+\.(md|rst)"):
-        for block in _BLOCKS[path.suffix].finditer(repository.text(path)):
-            if re.search(rf"kind: *({kinds})\b", block[1]):
-                yield path, objects_in(dedent(block[1]))
+        block = "".join(takewhile(belongs, text[start.start() :].splitlines(keepends=True)))
+        block = re.split(r"""(?m)\"{3}|'{3}|```|^[^`\n\w]*`""", block)[0]
+        end = max(start.end(), start.start() + len(block))
+        yield dedent(block)
 
 
-def _rank(path: Path, obj: Object) -> tuple[int, ...]:
-    """Return a sort key that puts the most suitable sample first."""
-    path_text = path.as_posix().lower()
-    return (
-        bool(_UNSUITABLE.search(path_text)),
-        not any(
-            value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata")
-        ),
-        bool(_SECONDARY.search(obj["kind"])),
-        path.suffix in _BLOCKS,
-        not re.search(r"example|sample|\bcr\b|readme", path_text),
-        not re.search(r"simple|minim|basic|quick", path_text),
-        not obj["kind"].endswith("Cluster"),
-        len(obj["kind"]),
-        len(path.parts),
-        len(repr(obj)),
-    )
+def _filled(text: str) -> str:
+    """Give values to the variables and placeholders in a manifest's fields, but not in scripts."""
+
+    def fill(field: re.Match[str]) -> str:
+        head, name, value = field.groups()
+        if " " in _PLACEHOLDER.sub("", value.partition(" #")[0]).strip():
+            return field[0]
+        return head + _PLACEHOLDER.sub(lambda match: match[1] or value_for(name), value)
+
+    return _FIELD.sub(fill, text)
+
+
+def _parse(text: str) -> list[Object]:
+    text = re.sub(r"(?m)^\s*(\[?\.\.\.\]?|…)\s*$", "", _filled(text))
+    with suppress(InputError):
+        documents = parse_documents(text, allow_duplicates=True)
+        return [obj for document in documents for obj in _objects(document.value)]
+    return []
+
+
+def _objects(value: Any) -> Iterator[Object]:
+    """Yield a value if it is an object, with a name if it has none; or the items of a List."""
+    match value:
+        case {"kind": "List", "items": list(items)}:
+            yield from (obj for item in items for obj in _objects(item))
+        case {"apiVersion": str(), "kind": str(), "metadata": dict(metadata)}:
+            kept = {
+                key: metadata[key]
+                for key, kind in (("namespace", str), ("labels", dict), ("annotations", dict))
+                if isinstance(metadata.get(key), kind)
+            }
+            yield {**value, "metadata": {"name": str(metadata.get("name") or NAME), **kept}}
+
+
+def _dictionaries(source: str) -> Iterator[Object]:
+    """Yield the objects that Python source writes as dictionaries."""
+    with suppress(SyntaxError, ValueError, RecursionError):
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(source)
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Dict):
+                yield from _objects(_literal("", node))
+
+
+def _literal(name: str, node: ast.expr) -> Any:
+    match node:
+        case ast.Constant(value=str() | int() | float() | None):
+            return node.value
+        case ast.List(elts=items):
+            return [_literal(name, item) for item in items]
+        case ast.Dict(keys=keys, values=values):
+            return {
+                str(key.value): _literal(str(key.value), value)
+                for key, value in zip(keys, values, strict=True)
+                if isinstance(key, ast.Constant)
+            }
+    return value_for(name)

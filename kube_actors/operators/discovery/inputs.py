@@ -1,0 +1,284 @@
+"""Ranks the inputs that may make an operator work, and fits them to what it watches."""
+
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import cache, cached_property
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.api import Object, StatusError
+from kube_actors.api.selectors import parse_label_selector
+from kube_actors.operators.definition import has_custom_group
+from kube_actors.operators.deployment import with_namespaces
+from kube_actors.operators.discovery import made_up
+from kube_actors.operators.discovery.observation import Observation, Served, Watch
+from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary
+from kube_actors.operators.discovery.samples import DOCS, Sample, find_samples
+
+_OTHER_KINDS_MAX, _MARKERS_MAX, _IN_A_ROW = 3, 4, 2
+_NODE = "node-1"
+_SECONDARY = re.compile(r"Backup|Restore|Snapshot|Schedule|Autoscaler|Config(uration)?$")
+_UNSUITABLE = re.compile(r"invalid|bad|broken|fail|assert|patch|template")
+_COMMON_KEY = re.compile(
+    r"\w+|(.*\.)?(kubernetes\.io|helm\.sh|prometheus\.io)/.*|control-plane|k8s-app"
+)
+_NEGATIVE = re.compile("ignore|skip|exclude|disable|pause|finalizer|last-|hash|status|version")
+_KEY = r"[a-z][a-z\d.-]*/[a-zA-Z][\w.-]*"
+_SETTING = re.compile(rf"""(?<![\w./-])({_KEY})["']?(?:: +|=)(?:"(.*?)"|'(.*?)'|([\w.,*/-]+))""")
+_CONSTANT = re.compile(rf"""(?i)(?:annotation|label)[^"'\n]*["']({_KEY})["']""")
+
+
+@frozen
+class Input:
+    """Objects for the operator to act on.
+
+    Attributes:
+        main: The one that it is expected to react to.
+        objects: All of them, in the order in which they are applied.
+        sample: Their origin, whose path is empty if they are made up.
+        supplied: The names of those that were added because the operator missed them.
+    """
+
+    main: Object
+    objects: Sequence[Object]
+    sample: Sample
+    supplied: Sequence[str] = ()
+
+    @property
+    def is_made_up(self) -> bool:
+        """True if the repository has no such sample."""
+        return not self.sample.path.parts
+
+    @property
+    def update(self) -> list[Object]:
+        """A second step for built-in kinds, which changes the ConfigMaps and Secrets."""
+        return [
+            obj | {"data": obj["data"] | {"added": "Mg=="}}
+            for obj in (() if has_custom_group(self.main) else self.objects)
+            if obj["kind"] in ("ConfigMap", "Secret")
+            and isinstance(obj.get("data"), dict)
+            and not obj.get("immutable")
+        ]
+
+    def __str__(self) -> str:
+        origin = "made up" if self.is_made_up else self.sample.path.as_posix()
+        if self.is_made_up:
+            origin = ", ".join([origin, *dict.fromkeys(_keys(self.main))])
+        text = f"{self.main['kind']} ({origin})"
+        return f"{text} with {', '.join(self.supplied)}" if self.supplied else text
+
+
+def inline(objects: Sequence[Object]) -> str:
+    """Write objects as the value of an option."""
+    return " ".join(map(json.dumps, objects))
+
+
+def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
+    """Yield the options that apply an input. Their reason names the other kinds in ``ranked``."""
+    kind, sample = chosen.main["kind"], chosen.sample
+    is_whole = sample.is_file and chosen.objects == sample.objects
+    value = sample.path.as_posix() if is_whole else inline(chosen.objects)
+    reason = f"a sample of {kind}" if is_whole else str(chosen)
+    if not has_custom_group(chosen.main):
+        yield Choice("step", value, reason)
+        if chosen.update:
+            yield Choice("step", inline(chosen.update), "a change of its data")
+        return
+    others: dict[str, str] = {}
+    for other in ranked:
+        if other.main["kind"] != kind and has_custom_group(other.main):
+            others.setdefault(other.main["kind"], str(other))
+    if others:
+        reason += f"; test separately: {', '.join(islice(others.values(), _OTHER_KINDS_MAX))}"
+    # Scenarios are generated from the example's first custom resource.
+    index = chosen.objects.index(chosen.main)
+    if chosen.supplied and any(map(has_custom_group, chosen.objects[:index])):
+        yield Choice("setup", inline(chosen.objects[:index]), "the example needs these")
+        value = inline(chosen.objects[index:])
+    yield Choice("example", value, reason)
+
+
+class Inputs:
+    """The inputs that a repository offers. ``samples`` finds those of some kinds, once."""
+
+    def __init__(self, repository: Repository) -> None:
+        self.repository = repository
+        self.samples = cache(lambda kinds: list(find_samples(repository, kinds)))
+        self._is_marker = cache(self._source_names)
+
+    def custom(self, seen: Observation) -> list[Input]:
+        """Rank the samples of custom resources, and then objects made from their schemas."""
+        kinds = [kind for kind in seen.kinds if kind.definition]
+        kinds = [kind for kind in kinds if seen.watches_of(kind)] or kinds
+        samples = self._of_kinds(kinds) + [
+            Sample(Path(), [obj])
+            for kind in kinds
+            for obj in made_up.from_schema(kind.api_version, kind.kind, kind.definition or {})
+        ]
+        served = {kind[:2] for kind in kinds}
+        inputs = []
+        for sample in samples:
+            own = [obj for obj in sample.objects if (obj["apiVersion"], obj["kind"]) in served]
+            if own:
+                objects = own if _installs(sample) else sample.objects
+                inputs.append(fitted(own[0], objects, sample, seen))
+        return _varied(sorted(inputs, key=self._rank))
+
+    def built_in(self, seen: Observation) -> list[Input]:
+        """Rank objects of the watched built-in kinds, first those that are marked for the operator.
+
+        A marker is a label or an annotation that the operator's source names.
+        """
+        kinds = [kind for kind in seen.kinds if not kind.definition and seen.watches_of(kind)]
+        kinds = [kind for kind in kinds if kind.kind != "CustomResourceDefinition"]
+        simple = [kind for name in made_up.KINDS for kind in kinds if kind.kind == name]
+        marked, plain = [], []
+        for sample in self._of_kinds(kinds):
+            own = [obj for obj in sample.objects if any(obj["kind"] == k.kind for k in kinds)]
+            main = next((obj for obj in own if any(map(self._is_marker, _keys(obj)))), None)
+            if main:
+                marked.append(
+                    fitted(main, [main] if _installs(sample) else sample.objects, sample, seen)
+                )
+            elif is_auxiliary(sample.path) and not _installs(sample):
+                plain.append(fitted(own[0], sample.objects, sample, seen))
+
+        def made(markers: Sequence[dict[str, str]]) -> Iterator[Input]:
+            for marker in markers:
+                labels = {k: v for k, v in marker.items() if re.fullmatch(r"\w([\w.-]*\w)?", v)}
+                for kind in simple:
+                    metadata = {"annotations": marker, "labels": labels} if marker else {}
+                    obj = made_up.minimal(kind.api_version, kind.kind, metadata)
+                    yield fitted(obj, [obj], Sample(Path(), []), seen)
+
+        marked, plain = (_varied(sorted(each, key=self._rank)) for each in (marked, plain))
+        first = [*marked[:6], *made(self._markers[:1]), *plain[:2], *made([{}])]
+        return [*first, *made(self._markers[1:]), *marked[6:], *plain[2:]]
+
+    def _of_kinds(self, kinds: Sequence[Served]) -> list[Sample]:
+        names = sorted({re.escape(kind.kind) for kind in kinds})
+        return self.samples("|".join(names)) if names else []
+
+    def _source_names(self, key: str) -> bool:
+        """Check whether the source names a label or annotation, whole or by its two parts."""
+        if _COMMON_KEY.fullmatch(key) or _NEGATIVE.search(key) or re.search(r"/v\d", key):
+            return False
+        prefix, _, name = key.rpartition("/")
+        source = self.repository.source
+        return prefix in source and any(name + quote in source for quote in "\"'`")
+
+    @cached_property
+    def _markers(self) -> list[dict[str, str]]:
+        """The markers with the values that the docs or the source give them, or else "true"."""
+        repository = self.repository
+        docs = sorted(repository.named(DOCS), key=lambda path: path.stem != "README")
+        found: dict[str, str] = {}
+        for text in (*map(repository.text, docs), repository.source):
+            for key, *values in _SETTING.findall(text):
+                found.setdefault(key, "".join(values))
+        for key in _CONSTANT.findall(repository.source):
+            found.setdefault(key, "true")
+        return [{key: found[key]} for key in islice(filter(self._is_marker, found), _MARKERS_MAX)]
+
+    def _rank(self, candidate: Input) -> tuple[int, ...]:
+        """Return a sort key that puts the most suitable sample first."""
+        path, obj = candidate.sample.path, candidate.main
+        path_text = path.as_posix().lower()
+        listed = self.repository.text(path.parent / "kustomization.yaml")
+        is_empty = not any(obj[key] for key in obj.keys() - {"apiVersion", "kind", "metadata"})
+        return (
+            candidate.is_made_up,
+            bool(_UNSUITABLE.search(path_text)),
+            is_empty and not candidate.is_made_up,
+            bool(_SECONDARY.search(obj["kind"])),
+            not ("sample" in path_text and f"- {path.name}" in listed),
+            path.suffix not in (".yaml", ".yml", ".json"),
+            not re.search(r"example|sample|\bcr\b|readme", path_text),
+            not re.search(r"simple|minim|basic|quick", path_text),
+            not obj["kind"].endswith("Cluster"),
+            len(obj["kind"]),
+            len(path.parts),
+            len(repr(obj)),
+        )
+
+
+def _keys(obj: Object) -> list[str]:
+    maps = (obj["metadata"].get(field) for field in ("labels", "annotations"))
+    return [key for keys in maps if isinstance(keys, dict) for key in keys]
+
+
+def _installs(sample: Sample) -> bool:
+    kinds = {obj["kind"] for obj in sample.objects}
+    return "CustomResourceDefinition" in kinds or {"Deployment", "ClusterRoleBinding"} <= kinds
+
+
+def _varied(ranked: Sequence[Input]) -> list[Input]:
+    """Let the kinds take turns, so that one with many samples does not use up the trials."""
+    counts: Counter[tuple[str, bool]] = Counter()
+
+    def turn(candidate: Input) -> int:
+        counts[key := (candidate.main["kind"], candidate.is_made_up)] += 1
+        return (counts[key] - 1) // _IN_A_ROW + candidate.is_made_up
+
+    return sorted(ranked, key=turn)
+
+
+def fitted(main: Object, objects: Sequence[Object], sample: Sample, seen: Observation) -> Input:
+    """Give a sample the namespace, labels and name that the operator watches.
+
+    Objects of kinds that are not served are left out.
+    """
+    kind = seen.kind_of(main)
+    watches = seen.watches_of(kind) if kind else []
+    namespace = main["metadata"].get("namespace") or seen.namespace
+    covering = [watch for watch in watches if watch.namespace in ("", namespace)]
+    watch = [*covering, *watches, Watch("", "")][0]
+
+    def moved(obj: Object) -> Object:
+        served = seen.kind_of(obj)
+        if covering or not (watch.namespace and served and served.namespaced):
+            return obj
+        return with_metadata(obj, namespace=watch.namespace)
+
+    new = _on_existing_node(moved(main))
+    if name := watch.name or (_NODE if main["kind"] == "Node" else ""):
+        new = with_metadata(new, name=name)
+    labels = main["metadata"].get("labels") or {}
+    if isinstance(labels, dict) and (selected := _selected(labels, watch.selector)) != labels:
+        new = with_metadata(new, labels=selected)
+    kept = [
+        new if obj is main else moved(obj) for obj in objects if obj is main or seen.kind_of(obj)
+    ]
+    return Input(new, kept if has_custom_group(main) else with_namespaces(kept), sample)
+
+
+def with_metadata(obj: Object, **fields: Any) -> Object:
+    """Return a copy of an object with these fields in its metadata."""
+    return obj | {"metadata": obj["metadata"] | fields}
+
+
+def _on_existing_node(obj: Object) -> Object:
+    spec = obj.get("spec")
+    if isinstance(spec, dict) and "nodeName" in spec:
+        return obj | {"spec": spec | {"nodeName": _NODE}}
+    return obj
+
+
+def _selected(labels: dict[str, str], selector: str) -> dict[str, str]:
+    """Change labels so that a selector matches them."""
+    labels = dict(labels)
+    with suppress(StatusError):
+        for term in parse_label_selector(selector).requirements:
+            if term.matches(labels):
+                continue
+            if term.operator in ("in", "=", "==", "exists"):
+                labels[term.key] = term.values[0] if term.values else "true"
+            else:
+                labels.pop(term.key, None)
+    return labels

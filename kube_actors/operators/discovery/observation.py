@@ -1,0 +1,166 @@
+"""The facts that a trial learns from the running operator, and the grade of its reaction. Pure."""
+
+import re
+from collections.abc import Iterator, Sequence
+from enum import IntEnum
+from typing import NamedTuple
+
+from attrs import frozen
+
+from kube_actors.api import BUILTIN, Object
+from kube_actors.operators.deployment import defined_kinds
+from kube_actors.operators.goal import outside_calls, unmet_goals
+from kube_actors.operators.logs import last_error
+from kube_actors.operators.record import NOISE, Record, is_write, key_of
+from kube_actors.operators.work import Work, real_work
+
+_NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
+_INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
+_STUCK = re.compile("is unschedulable|still fail|does not start|failed permanently|not found")
+
+
+class Served(NamedTuple):
+    """A kind that the API serves. ``definition`` is its CRD, if it has one."""
+
+    api_version: str
+    kind: str
+    plural: str
+    namespaced: bool
+    definition: Object | None = None
+
+    @property
+    def group(self) -> str:
+        """The API group; "" for the core one."""
+        return self.api_version.rpartition("/")[0]
+
+
+class Watch(NamedTuple):
+    """A list or watch request of the operator. An empty field does not restrict it."""
+
+    group: str
+    resource: str
+    namespace: str = ""
+    selector: str = ""
+    name: str = ""
+
+
+class Missing(NamedTuple):
+    """An object that the operator asked for and did not find; its namespace may be unknown."""
+
+    kind: Served
+    namespace: str
+    name: str
+
+
+@frozen
+class Observation:
+    """The kinds that a cluster serves, the operator's watches, and its namespace."""
+
+    kinds: Sequence[Served]
+    watches: Sequence[Watch]
+    namespace: str
+
+    def kind_of(self, obj: Object) -> Served | None:
+        """Return the kind of an object, if it is served."""
+        pair = obj["apiVersion"], obj["kind"]
+        return next((kind for kind in self.kinds if kind[:2] == pair), None)
+
+    def watches_of(self, kind: Served) -> list[Watch]:
+        """Return the watches of a kind, the widest first."""
+        watches = (watch for watch in self.watches if watch[:2] == (kind.group, kind.plural))
+        return sorted(watches, key=lambda watch: sum(map(bool, watch[2:])))
+
+
+def served_kinds(objects: Sequence[Object]) -> list[Served]:
+    """List the built-in kinds and those of the CRDs in ``objects``, without bookkeeping."""
+    kinds = [Served(k.api_version, k.kind, k.plural, k.namespaced) for k in BUILTIN.all()]
+    kinds += (
+        Served(
+            *pair, crd["spec"]["names"].get("plural"), crd["spec"].get("scope") != "Cluster", crd
+        )
+        for crd in objects
+        for pair in defined_kinds(crd)
+    )
+    return [kind for kind in kinds if kind.plural not in NOISE and "KopfPeering" not in kind.kind]
+
+
+class Grade(IntEnum):
+    """The reaction of an operator to an input. From ``FAULTY`` on, a test has a result."""
+
+    REJECTED = 0
+    IDLE = 1
+    FAILS = 2
+    """It only reports an error."""
+    FAULTY = 3
+    """It crashes, spins or lacks a permission, which the test reports as a finding."""
+    STATUS = 4
+    STUCK = 5
+    """It does real work, but cannot finish."""
+    WORKS = 6
+
+
+class Reaction(NamedTuple):
+    """A grade with its evidence, and the part of the run in which it was seen."""
+
+    grade: Grade
+    text: str
+    record: Record
+
+
+def work_in(record: Record) -> list[Work]:
+    """Return an operator's real work, without installing itself; changes of a status come last."""
+    work = (w for w in real_work(record.moments) if not _INSTALLATION.fullmatch(w.key.resource))
+    return sorted(work, key=lambda each: each.is_status)
+
+
+def assess(record: Record) -> Reaction:
+    """Grade the part of a run that followed one input."""
+    work = work_in(record)
+    step = record.moments[-1].step if record.moments else 0
+    problems = [text for text in unmet_goals(record, step) if "it writes nothing" not in text]
+    violations = [violation.text for violation in record.violations.values()]
+    forbidden = [line for line in record.lines if line.code == 403 and line.resource not in NOISE]
+    denials = [f"`{line.about}` is forbidden to it" for line in forbidden]
+    if work and not work[0].is_status:
+        if stuck := [*violations, *filter(_STUCK.search, problems)]:
+            return Reaction(Grade.STUCK, f"`{work[0].text}`, but {stuck[0]}", record)
+        return Reaction(Grade.WORKS, f"real work: `{work[0].text}`", record)
+    if violations or any(is_write(line) or not record.wrote for line in forbidden):
+        return Reaction(Grade.FAULTY, [*violations, *denials][0], record)
+    calls = [f"it needs a server ({call})" for call in sorted(outside_calls(record))]
+    if problems := [*denials, *calls[:1], *problems]:
+        return Reaction(Grade.FAILS, "; ".join(problems[:2]), record)
+    if work:
+        return Reaction(Grade.STATUS, f"it writes only a status: `{work[0].text}`", record)
+    text = "it does only bookkeeping" if record.wrote else "it writes nothing"
+    if error := last_error(record.output):
+        return Reaction(Grade.FAILS, f"{text}, and logs {error.text}", record)
+    return Reaction(Grade.IDLE, text, record)
+
+
+def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing]:
+    """Yield the objects that the operator did not find, and did not try to create.
+
+    A client with a cache sends no request for them, but its error is in the log or in a status.
+    """
+    by_word = {word: kind for kind in reversed(kinds) for word in (kind.plural, kind.kind.lower())}
+    asked = [
+        key_of(line)[1:]
+        for line in record.lines
+        if line.code == 404 and line.verb in ("get", "patch", "update") and line.name
+    ]
+    statuses = (str((change.after or {}).get("status")) for change in record.changes)
+    text = "\n".join([record.log, *statuses])
+    asked += ((word.lower(), "", name) for word, name in _NOT_FOUND.findall(text))
+    creations = [line for line in record.lines if line.verb == "create"]
+    asked += (("namespaces", "", line.namespace) for line in creations if line.code == 404)
+    known = {(line.resource, line.name) for line in creations}
+    for word, namespace, name in asked:
+        if (kind := by_word.get(word)) is None or not name or (kind.plural, name) in known:
+            continue
+        known.add((kind.plural, name))
+        if not any(
+            (key.resource, key.name) == (kind.plural, name) and namespace in ("", key.namespace)
+            for key in record.end
+        ):
+            yield Missing(kind, namespace, name)

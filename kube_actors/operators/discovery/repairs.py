@@ -1,0 +1,229 @@
+"""Supplies what a trial has shown to be missing: objects, CRDs, variables and import paths."""
+
+import re
+from collections.abc import Iterator, Sequence
+from copy import deepcopy
+from pathlib import Path
+from typing import Any
+
+from attrs import evolve
+
+from kube_actors.api import Object
+from kube_actors.operators.definition import OperatorTest, has_custom_group
+from kube_actors.operators.deployment import defined_kinds, with_namespaces
+from kube_actors.operators.discovery import made_up
+from kube_actors.operators.discovery.inputs import Input, Inputs, fitted, inline, with_metadata
+from kube_actors.operators.discovery.installation import CRD
+from kube_actors.operators.discovery.observation import (
+    Grade,
+    Missing,
+    Observation,
+    Reaction,
+    missing_objects,
+    served_kinds,
+)
+from kube_actors.operators.discovery.repository import Choice, Repository
+from kube_actors.operators.record import Record
+
+_SUPPLIED_MAX = 6
+_NAME = re.compile(r"[a-z\d]([a-z\d-]*[a-z\d])?")
+_NO_KIND = re.compile(r'no matches for kind \\*"(\w+)\\*" in version \\*"([\w.-]+/\w+)')
+_NO_GROUP = re.compile(r'kind"?[:=] ?"(\w+)\.([\w.-]+)".*?\b(\2/v\w+)')
+_UNSET = re.compile(
+    r"(?i)KeyError|env(ironment)?[ _]?var|must be (set|defined)|not (set|defined)|required|missing"
+)
+_VARIABLE = re.compile(r"\b[A-Z][A-Z\d]*(?:_[A-Z\d]+)+\b|\bNAMESPACE\b|(?<=KeyError: ')[A-Z]+(?=')")
+_BAD_FLAG = re.compile(r"(?i)no such option|unrecognized arguments|flag provided but|unknown flag")
+
+
+def repair_input(
+    tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs
+) -> Input | None:
+    """Return an input with what it lacked in a trial, if that can be told."""
+    main = tried.main
+    if reaction.grade is Grade.REJECTED and not has_custom_group(main):
+        # Docs often show only the metadata, or a version that is no longer served.
+        kind = next(kind for kind in seen.kinds if kind.kind == main["kind"])
+        whole = made_up.minimal(kind.api_version, kind.kind, main["metadata"])
+        return fitted(whole, [whole], tried.sample, seen)
+    namespace = main["metadata"].get("namespace", "")
+    keys = [text for field, text in _strings(main) if field.lower().endswith("key")]
+    added = [
+        obj
+        for missing in missing_objects(reaction.record, seen.kinds)
+        for obj in _supply(missing, namespace, keys or ("username", "password"), inputs)
+    ]
+    present = {
+        _name(obj) for obj in (*tried.objects, *(() if added else reaction.record.end.values()))
+    }
+    added = added or list(_referenced(main, seen, inputs))
+    new = {_name(obj): obj for obj in reversed(added) if _name(obj) not in present}
+    if not new or len(tried.supplied) + len(new) > _SUPPLIED_MAX:
+        return _with_dependent(tried) if reaction.grade is Grade.IDLE else None
+    objects = sorted([*new.values(), *tried.objects], key=lambda obj: obj["kind"] != "Namespace")
+    if not has_custom_group(main):
+        objects = with_namespaces(objects)
+    return evolve(tried, objects=objects, supplied=[*tried.supplied, *new])
+
+
+def _with_dependent(tried: Input) -> Input | None:
+    """Let a marked workload read a ConfigMap, whose change may be what the operator waits for."""
+    main, metadata = tried.main, tried.main["metadata"]
+    if main["kind"] != "Deployment" or tried.update or not metadata.get("annotations"):
+        return None
+    place = {key: metadata[key] for key in metadata.keys() & {"namespace"}}
+    settings = made_up.minimal("v1", "ConfigMap", place)
+    reader = deepcopy(made_up.minimal("apps/v1", "Deployment", metadata))
+    (container,) = reader["spec"]["template"]["spec"]["containers"]
+    container["envFrom"] = [{"configMapRef": {"name": made_up.NAME}}]
+    return Input(reader, with_namespaces([settings, reader]), tried.sample, [_name(settings)])
+
+
+def _name(obj: Object) -> str:
+    return f"{obj.get('kind', '').lower()}/{obj['metadata'].get('name')}"
+
+
+def _strings(value: Any, field: str = "") -> Iterator[tuple[str, str]]:
+    """Yield every string in a value, with the name of its field."""
+    if isinstance(value, str):
+        yield field, value
+    elif isinstance(value, dict):
+        for name, child in value.items():
+            yield from _strings(child, name)
+    elif isinstance(value, list):
+        for child in value:
+            yield from _strings(child, field)
+
+
+def _placed(obj: Object, namespace: str) -> Object:
+    metadata = {key: value for key, value in obj["metadata"].items() if key != "namespace"}
+    return obj | {"metadata": metadata | ({"namespace": namespace} if namespace else {})}
+
+
+def _supply(
+    missing: Missing, namespace: str, keys: Sequence[str], inputs: Inputs
+) -> Iterator[Object]:
+    """Yield the repository's object of that name, or else another or a made-up one."""
+    kind = missing.kind
+    samples = [
+        obj
+        for sample in inputs.samples(kind.kind)
+        for obj in sample.objects
+        if (obj["apiVersion"], obj["kind"]) == kind[:2]
+    ]
+    found = [obj for obj in samples if obj["metadata"]["name"] == missing.name and _is_filled(obj)]
+    if kind.definition:
+        found += [*samples, *made_up.from_schema(kind.api_version, kind.kind, kind.definition)]
+    elif kind.kind in made_up.KINDS:
+        named = (obj for obj in samples if obj["metadata"]["name"] == missing.name)
+        keys = [*keys, *(key for obj in named for key, _ in _strings(obj.get("data")))]
+        valid = [key for key in keys if re.fullmatch(r"[\w.-]+", key)]
+        found.append(made_up.minimal(kind.api_version, kind.kind, {}, valid))
+    for obj in found[:1]:
+        place = (missing.namespace or namespace) if kind.namespaced else ""
+        yield _placed(with_metadata(obj, name=missing.name), place)
+
+
+def _is_filled(obj: Object) -> bool:
+    """Check that a Secret has base64 for its values, and not an instruction to the reader."""
+    values = (text for _, text in _strings(obj.get("data")) if obj["kind"] == "Secret")
+    return all(re.fullmatch(r"([A-Za-z\d+/=]{4})*", text) for text in values)
+
+
+def _referenced(main: Object, seen: Observation, inputs: Inputs) -> Iterator[Object]:
+    """Yield the namespaces that an object names, and the samples whose names it has."""
+    fields = list(_strings(main | {"metadata": main["metadata"].get("annotations")}))
+    for field, text in fields:
+        if re.search(r"(?i)namespaces?$|-to$", field):
+            for name in filter(_NAME.fullmatch, re.split(r"[, ]+", text)):
+                yield made_up.minimal("v1", "Namespace", {"name": name})
+    names = {text.rpartition("/")[2] for _, text in fields}
+    kinds = {"ConfigMap", "Secret"} | {kind.kind for kind in seen.kinds if seen.watches_of(kind)}
+    for sample in inputs.samples("|".join(sorted(kinds - {CRD}))):
+        for obj in sample.objects:
+            kind = seen.kind_of(obj)
+            if kind and kind.kind in kinds and obj["metadata"]["name"] in names and _is_filled(obj):
+                yield _placed(obj, main["metadata"].get("namespace", "") if kind.namespaced else "")
+
+
+def repair_start(
+    failure: str, record: Record, test: OperatorTest, inputs: Inputs
+) -> Iterator[Choice]:
+    """Yield the options that may let an operator start, after a ``failure``."""
+    repository = inputs.repository
+    output = "\n".join([*record.log.splitlines()[-30:], failure])
+    pod = test.deployment.pod if test.deployment else None
+    record = evolve(record, log=output)
+    for missing in missing_objects(record, served_kinds([])):
+        keys = list(_keys_used(pod, missing.name))
+        for obj in _supply(missing, "", keys, inputs):
+            yield Choice("setup", inline([obj]), "it does not start without this")
+    if pod and _BAD_FLAG.search(output):
+        yield Choice("no-args", True, "it rejects the arguments of its container")
+    if "serving-certs" in output and '"ENABLE_WEBHOOKS"' in repository.source:
+        yield Choice("env", "ENABLE_WEBHOOKS=false", "its webhooks are not installed")
+    for module in re.findall(r"No module named '(\w+)'", output)[:1]:
+        for path in repository.sources(".py"):
+            package = path.parent if path.name == "__init__.py" else path.with_suffix("")
+            if package.name == module:
+                yield Choice("env", f"PYTHONPATH={package.parent}", f"{module} is there")
+                break
+    yield from missing_variables(output, test.namespace, repository)
+
+
+def _keys_used(value: Any, name: str) -> Iterator[str]:
+    """Yield the keys that a pod reads from the ConfigMap or Secret of a name."""
+    if isinstance(value, dict) and name in (value.get("name"), value.get("secretName")):
+        yield from (text for field, text in _strings(value) if field == "key")
+    elif isinstance(value, dict | list):
+        for child in value.values() if isinstance(value, dict) else value:
+            yield from _keys_used(child, name)
+
+
+def missing_variables(output: str, namespace: str, repository: Repository) -> Iterator[Choice]:
+    """Yield a value for each environment variable that the operator's output asks for."""
+    lines = filter(_UNSET.search, output.splitlines())
+    for name in dict.fromkeys(name for line in lines for name in _VARIABLE.findall(line)):
+        is_ours = name.startswith(("KUBERNETES_SERVICE", "KUBERNETES_MASTER"))
+        if not is_ours and (
+            "NAMESPACE" in name or re.search(f"[\"']{name}[\"',]", repository.source)
+        ):
+            value = namespace if "NAMESPACE" in name else made_up.value_for(name)
+            yield Choice(
+                "env", f"{name}={value}", "it asks for this variable; the value is made up"
+            )
+
+
+def missing_definitions(record: Record, repository: Repository) -> Iterator[Choice]:
+    """Yield the CRDs that the operator's log or its failed requests ask for."""
+    served = served_kinds(list(record.end.values()))
+    wanted = {(version, kind) for kind, version in _NO_KIND.findall(record.log)}
+    wanted |= {(version, kind) for kind, _, version in _NO_GROUP.findall(record.log)}
+    resources = {
+        (line.group, line.resource)
+        for line in record.lines
+        if line.code == 404 and line.verb in ("list", "watch", "create") and line.group
+    }
+    for group, plural in resources - {(kind.group, kind.plural) for kind in served}:
+        stem = re.escape(re.sub("i?e?s$", "", plural))
+        kind = re.search(rf"\b(?=[A-Z][A-Za-z]*[a-z])(?i:{stem})[ey]?\b", repository.source)
+        version = re.search(rf"{re.escape(group)}\W[^\n]{{0,30}}?\b(v\d\w*)", repository.source)
+        if kind and "kopf" not in plural:
+            wanted.add((f"{group}/{version[1] if version else 'v1'}", kind[0]))
+    known = {(kind.group, kind.kind) for kind in served}
+    for api_version, name in sorted(wanted):
+        is_new = (api_version.partition("/")[0], name) not in known
+        if is_new and has_custom_group({"apiVersion": api_version}):
+            yield _definition(repository, api_version, name)
+
+
+def _definition(repository: Repository, api_version: str, kind: str) -> Choice:
+    def mentions(path: Path) -> bool:
+        return kind in repository.text(path)
+
+    for path in repository.manifests(CRD, mentions):
+        defined = list(map(defined_kinds, repository.objects(path)))
+        if all(defined) and any((api_version, kind) in pairs for pairs in defined):
+            return Choice("setup", path.as_posix(), f"it asks for the kind {kind}")
+    definition = inline([made_up.open_definition(api_version, kind)])
+    return Choice("setup", definition, f"it asks for the kind {kind}; this CRD is made up")

@@ -1,0 +1,314 @@
+"""Tries the ranked candidates, and keeps the first with which the operator does real work."""
+
+from collections.abc import Callable, Iterator, Sequence
+from textwrap import shorten
+from typing import NamedTuple
+
+from attrs import evolve
+
+from kube_actors.api import StatusError
+from kube_actors.operators.definition import NeedsProcess, OperatorTest, has_custom_group
+from kube_actors.operators.discovery import repairs
+from kube_actors.operators.discovery.choices import Candidate, Candidates, no_installation
+from kube_actors.operators.discovery.inputs import Input, input_options
+from kube_actors.operators.discovery.observation import Grade, Observation, Reaction, assess
+from kube_actors.operators.discovery.python import to_process
+from kube_actors.operators.discovery.repository import Choice, NotDiscovered
+from kube_actors.operators.discovery.trial import Trial
+from kube_actors.operators.record import Record
+from kube_actors.operators.startup import describe_start_failure
+
+_RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
+_INPUTS_MAX, _REJECTED_MAX = 16, 24
+_ALTERNATIVES_MAX = 3
+"""The further inputs that are tried once the operator has done some work."""
+_LINE_MAX = 300
+_OF_PYTHON = ("python", "interpreter", "workdir", "copy")
+_ISOLATION = Choice(
+    "from",
+    "{apiVersion: v1, kind: Namespace, metadata: {name: default}}",
+    "an empty installation keeps it off this machine's network",
+)
+
+
+class NothingWorks(NotDiscovered):
+    """No candidate did real work. ``choices`` are the options of the one that came closest."""
+
+    def __init__(self, message: str, choices: Sequence[Choice]) -> None:
+        super().__init__(message)
+        self.choices = choices
+
+
+class _Result(NamedTuple):
+    """The best that a candidate did; ``grade`` is None if it did not start."""
+
+    grade: Grade | None
+    text: str
+    candidate: Candidate
+    inputs: Sequence[Choice] = ()
+
+
+class Selection:
+    """Chooses among candidates by running them.
+
+    Args:
+        candidates: The ranked candidates, with the user's options.
+        make_test: Builds the operator, and returns the test with these further options. It raises
+            ValueError if they are of no use.
+        show: Gets a line for each attempt.
+    """
+
+    def __init__(
+        self,
+        candidates: Candidates,
+        make_test: Callable[[Sequence[Choice]], OperatorTest],
+        show: Callable[[str], None],
+    ) -> None:
+        self._candidates = candidates
+        self._make_test = make_test
+        self._show = show
+        self._runs = 0
+        self._results: list[_Result] = []
+
+    def choose(self) -> list[Choice]:
+        """Return the options with which the operator works; or starts, if it needs no inputs.
+
+        Raises:
+            NotDiscovered: There is no candidate, or as NothingWorks, none that works.
+            ValueError: The user's own manifests cannot be rendered.
+        """
+        given, errors = self._candidates.given, list[str]()
+        # Stand-ins are drafted for an operator that cannot work yet.
+        is_lenient = "save-stand-ins" in given or {"goal", "progress"} & {*given.get("without", ())}
+
+        def pass_over(error: str) -> None:
+            errors.append(error)
+            self._show(f"passed over {shorten(error, _LINE_MAX)}")
+
+        for candidate in filter(self._is_promising, self._candidates.ranked(pass_over)):
+            self._results.append(
+                self._try(_isolated(candidate) if self._results or errors else candidate)
+            )
+            grades = [result.grade for result in self._results if result.grade is not None]
+            is_enough = max(grades, default=0) >= (Grade.FAILS if is_lenient else Grade.STATUS)
+            if is_enough or len(grades) == _STARTED_MAX or self._runs >= _RUNS_MAX:
+                break
+        if not self._results:
+            raise no_installation(errors)
+        best = self._best()
+        choices = [*best.candidate.choices, *best.inputs]
+        if not is_lenient and (best.grade is None or best.grade < Grade.FAULTY):
+            prefix = "" if best.grade is None else "the operator starts, but does no real work: "
+            raise NothingWorks(prefix + best.text, choices)
+        return choices
+
+    def as_process(self) -> list[Choice] | None:
+        """Return the chosen options with a process for the Python program, if that is possible."""
+        best = self._best()
+        process = self._to_process(best.candidate)
+        return [*process.choices, *best.inputs] if process else None
+
+    def _best(self) -> _Result:
+        return max(self._results, key=lambda result: -1 if result.grade is None else result.grade)
+
+    def _is_promising(self, candidate: Candidate) -> bool:
+        """Skip other programs once one has reacted, and never hide a missing permission."""
+        for result in self._results:
+            if result.grade is None or result.grade < Grade.FAILS:
+                continue
+            if result.candidate.deployment is candidate.deployment:
+                return False
+            if result.grade is Grade.FAULTY and candidate.deployment is None:
+                return False
+        return True
+
+    def _to_process(self, candidate: Candidate) -> Candidate | None:
+        is_python = any(choice.option == "python" for choice in candidate.program)
+        if not (is_python and self._candidates.given.keys().isdisjoint(_OF_PYTHON)):
+            return None
+        return _isolated(evolve(candidate, program=list(to_process(candidate.program))))
+
+    def _try(self, candidate: Candidate) -> _Result:
+        """Run a candidate, and again for as long as that shows something to supply."""
+        self._show(f"trying {candidate}")
+        search = _InputSearch(self._candidates, candidate, self._show)
+        for _ in range(_REPAIRS_MAX):
+            candidate = search.candidate
+            try:
+                failure = self._run(search)
+            except NeedsProcess as error:
+                self._show(f"  {(failure := str(error))}")
+                if process := self._to_process(candidate):
+                    search = _InputSearch(self._candidates, process, self._show)
+                    continue
+                break
+            result = _Result(None, failure, candidate) if failure else search.result()
+            if search.repairs:
+                self._show(f"  again with {', '.join(map(_describe, search.repairs))}")
+                self._results += [result] * (
+                    result.grade is not None and result.grade >= Grade.STATUS
+                )
+                repaired = evolve(candidate, extras=[*candidate.extras, *search.repairs])
+                search = _InputSearch(self._candidates, repaired, self._show)
+            elif failure or search.is_finished:
+                return result
+        return _Result(None, failure, candidate) if failure else result
+
+    def _run(self, search: "_InputSearch") -> str:
+        """Make one trial, and return why the operator did not start, if it did not."""
+        self._runs += 1
+        test, record = None, Record(0)
+        try:
+            test = self._make_test(search.candidate.choices)
+            trial = Trial(test, search)
+            record = trial.execute()
+        except NeedsProcess:
+            raise
+        except (ValueError, OSError, StatusError) as error:
+            failure = summary = str(error)
+        else:
+            if trial.has_started:
+                return ""
+            if "alive" not in record.violations:
+                record.violate("alive", "; ".join(v.text for v in record.violations.values()))
+            failure = describe_start_failure(record)
+            summary = record.violations["alive"].text
+        self._show(f"  {shorten(summary, _LINE_MAX)}")
+        if test:
+            search.propose(repairs.missing_definitions(record, self._candidates.repository))
+            search.propose(repairs.repair_start(summary, record, test, self._candidates.inputs))
+        return failure
+
+
+def _describe(choice: Choice) -> str:
+    is_short = isinstance(choice.value, str) and not choice.value.startswith("{")
+    return (
+        f"--{choice.option} {choice.value}" if is_short else f"--{choice.option} ({choice.reason})"
+    )
+
+
+def _isolated(candidate: Candidate) -> Candidate:
+    """Give a process a network of its own, which it gets only with an installation."""
+    if candidate.deployment or any(choice.option == "python" for choice in candidate.program):
+        return candidate
+    return evolve(candidate, installation=[_ISOLATION])
+
+
+class _InputSearch:
+    """Chooses the inputs for the trials of one candidate.
+
+    Attributes:
+        repairs: The options without which further inputs are not worth trying.
+        is_finished: False while there are inputs left, as when one has ended a trial.
+    """
+
+    def __init__(
+        self, candidates: Candidates, candidate: Candidate, show: Callable[[str], None]
+    ) -> None:
+        self.candidate = candidate
+        self.repairs: list[Choice] = []
+        self.is_finished = False
+        self._candidates = candidates
+        self._show = show
+        self._tried: list[tuple[Input, Reaction]] = []
+        self._repaired: list[Input] = []
+        self._custom: list[Input] = []
+        self._seen: Observation | None = None
+        self._start: Reaction | None = None
+
+    def propose(self, choices: Iterator[Choice]) -> None:
+        """Add those repairs that are new, and that override no variable of the user."""
+        variables = tuple(
+            f"{text.partition('=')[0]}=" for text in self._candidates.given.get("env", ())
+        )
+        for choice in choices:
+            known = [each[:2] for each in (*self.candidate.choices, *self.repairs)]
+            if choice[:2] not in known and not str(choice.value).startswith(variables):
+                self.repairs.append(choice)
+
+    def next_input(self, seen: Observation, record: Record) -> Input | None:
+        """Return the likeliest input that has not been tried, while one may still be better."""
+        self._seen = seen
+        if self._start is None:
+            self._start = assess(record)
+            self._show(f"  {_describe_watches(seen)}")
+        grades = [reaction.grade for _, reaction in self._tried]
+        # An operator may only be probing for an optional kind, unless it cannot start without.
+        if Grade.WORKS not in grades and (grades or "should be installed" in record.log):
+            self.propose(repairs.missing_definitions(record, self._candidates.repository))
+        chosen = None
+        if self._candidates.needs_inputs and not self.repairs and _may_improve(grades):
+            tried = [candidate.objects for candidate, _ in self._tried]
+            chosen = next((each for each in self._ranked(seen) if each.objects not in tried), None)
+            if not (chosen or grades):
+                self.propose(repairs.missing_definitions(record, self._candidates.repository))
+        self.is_finished = chosen is None
+        return chosen
+
+    def _ranked(self, seen: Observation) -> Iterator[Input]:
+        inputs = self._candidates.inputs
+        yield from reversed(self._repaired)
+        self._custom = inputs.custom(seen)
+        is_watched = any(kind.definition and seen.watches_of(kind) for kind in seen.kinds)
+        has_worked = any(reaction.grade >= Grade.FAULTY for _, reaction in self._tried)
+        # An operator may start its watches late, so one custom resource is tried in any case.
+        yield from self._custom[: _INPUTS_MAX // 2 if is_watched else 1]
+        if not (is_watched and has_worked):
+            yield from inputs.built_in(seen)
+        yield from self._custom if is_watched else ()
+
+    def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
+        """Keep a reaction, and prepare the same input with what it lacked."""
+        deployment = self.candidate.deployment
+        objects = deployment.objects if deployment else ()
+        has_roles = any(obj["kind"].endswith("RoleBinding") for obj in objects)
+        is_our_doing = tried.is_made_up if reaction.record.violations else not has_roles
+        if reaction.grade is Grade.FAULTY and is_our_doing:
+            reaction = reaction._replace(grade=Grade.FAILS)
+        self._tried.append((tried, reaction))
+        self._show(f"  {tried}: {shorten(reaction.text, _LINE_MAX)}")
+        if reaction.grade is Grade.WORKS:
+            return
+        if repaired := repairs.repair_input(tried, reaction, seen, self._candidates.inputs):
+            self._repaired.append(repaired)
+        elif reaction.grade < Grade.STATUS:
+            repository = self._candidates.repository
+            self.propose(repairs.missing_variables(reaction.record.log, seen.namespace, repository))
+
+    def result(self) -> _Result:
+        """Return the best reaction so far."""
+        assert self._start
+        assert self._seen
+        candidate = self.candidate
+        if not self._candidates.needs_inputs:
+            return _Result(Grade.IDLE if self.repairs else Grade.WORKS, "it starts", candidate)
+        best = _Result(
+            Grade.IDLE, f"{_describe_watches(self._seen)}; no input was found", candidate
+        )
+        if self._tried:
+            tried, reaction = max(self._tried, key=lambda pair: pair[1].grade)
+            options = list(input_options(tried, self._custom))
+            best = _Result(reaction.grade, f"with {tried}, {reaction.text}", candidate, options)
+        objects = candidate.deployment.objects if candidate.deployment else ()
+        brings_input = any(has_custom_group(obj) and self._seen.kind_of(obj) for obj in objects)
+        if brings_input and (best.grade or 0) < Grade.STUCK <= self._start.grade:
+            return _Result(self._start.grade, self._start.text, candidate)
+        return best
+
+
+def _may_improve(grades: Sequence[Grade]) -> bool:
+    accepted = [grade for grade in grades if grade is not Grade.REJECTED]
+    usable = (index for index, grade in enumerate(accepted, 1) if grade >= Grade.FAULTY)
+    limit = min(_INPUTS_MAX, next(usable, _INPUTS_MAX) + _ALTERNATIVES_MAX)
+    is_within = len(accepted) < limit and len(grades) - len(accepted) < _REJECTED_MAX
+    return is_within and Grade.WORKS not in grades
+
+
+def _describe_watches(seen: Observation) -> str:
+    watches = {
+        watch.resource
+        + (f" in {watch.namespace}" if watch.namespace else "")
+        + (f" with {watch.selector}" if watch.selector else "")
+        for watch in seen.watches
+    }
+    return shorten(f"it watches {', '.join(sorted(watches)) or 'nothing'}", _LINE_MAX)

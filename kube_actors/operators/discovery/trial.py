@@ -1,0 +1,208 @@
+"""A trial: one short run that starts the operator, and offers it one input after another."""
+
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from copy import copy
+from typing import Protocol
+
+import anyio
+from attrs import evolve
+
+from kube_actors.api import Object, StatusError
+from kube_actors.apiserver import Request
+from kube_actors.debug import Traced
+from kube_actors.operators.definition import OperatorTest, StepRejected
+from kube_actors.operators.deployment import with_namespaces
+from kube_actors.operators.discovery.inputs import Input
+from kube_actors.operators.discovery.observation import (
+    Grade,
+    Observation,
+    Reaction,
+    Watch,
+    assess,
+    served_kinds,
+    work_in,
+)
+from kube_actors.operators.logs import split_log
+from kube_actors.operators.record import INVARIANTS, Key, Record, Remark
+from kube_actors.operators.run import OperatorRun
+from kube_actors.operators.steps import Step
+from kube_actors.operators.waiting import START_S
+
+_IDLE_S, _POLL_S = 6.0, 65.0
+"""The silence after which an operator counts as idle: one that watches, and one that polls."""
+
+
+class Chooser(Protocol):
+    """Decides which inputs a trial applies."""
+
+    def next_input(self, seen: Observation, record: Record) -> Input | None:
+        """Return the input to try after the run so far; None ends the trial."""
+
+    def report(self, tried: Input, reaction: Reaction, seen: Observation) -> None:
+        """Receive the operator's reaction to an input."""
+
+
+class Trial(OperatorRun):
+    """A run without faults or oracles, which ends as soon as the chooser has no further input.
+
+    Each input is removed before the next. A crash loop or a hot loop ends the trial early.
+    ``has_started`` says whether the operator called the API and kept running.
+    """
+
+    def __init__(self, test: OperatorTest, chooser: Chooser) -> None:
+        test = copy(test)
+        test.without = frozenset(INVARIANTS) - {"alive", "quiescence"}
+        super().__init__(test, 1, (), None, None)
+        self.has_started = False
+        self._chooser = chooser
+        self._watches: dict[Watch, None] = {}
+        self._current: Input | None = None
+        self._first_moment = self._first_byte = 0
+
+    async def disturb(self) -> None:
+        """Start the operator, and try the inputs."""
+        self.cluster.app.faults.request_listeners.append(self._note_watch)
+        self._observer.step = 0
+        self.tasks.start_soon(self._supervisor.run)
+        await self._await_start()
+        existing = set(self._observer.state)
+        while candidate := self._chooser.next_input(self._observation(), self._since(0, 0)):
+            await self._remove_input(existing)
+            await self._try(candidate)
+
+    async def recover(self) -> None:
+        """Check nothing."""
+
+    def outcome(self) -> Record:
+        """Report the input that ended the run, if one did."""
+        if self._current:
+            self._report(assess(self._recent()))
+        return super().outcome()
+
+    def _note_watch(self, line: Traced, request: Request, revision: int) -> None:
+        if line.verb in ("list", "watch"):
+            name = re.search(r"metadata\.name==?([^,]+)", request.query.get("fieldSelector"))
+            selection = request.query.get("labelSelector"), name[1] if name else ""
+            self._watches[Watch(line.group, line.resource, line.namespace, *selection)] = None
+
+    async def _await_start(self) -> None:
+        observer, supervisor, record = self._observer, self._supervisor, self.record
+
+        def has_failed() -> bool:
+            # An operator may exit on purpose once it has written its certificates or CRDs.
+            return record.exited and not record.wrote
+
+        def is_ready() -> bool:
+            return any(watch.resource != "customresourcedefinitions" for watch in self._watches)
+
+        await self._await(is_ready, 3 * _IDLE_S, has_failed)
+        if has_failed():
+            remarks = (event for _, _, event in record.moments if isinstance(event, Remark))
+            end = next(remark.text for remark in remarks if remark.text.startswith("ends"))
+            observer.violate("alive", f"it {end}")
+        elif not supervisor.has_reached_api:
+            observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
+        await anyio.lowlevel.checkpoint()
+        self.has_started = True
+
+    async def _try(self, candidate: Input) -> None:
+        def has_worked() -> bool:
+            return any(not work.is_status for work in work_in(self._recent()))
+
+        self._observer.step += 1
+        self._current = candidate
+        self._first_moment, self._first_byte = len(self.record.moments), self._output.tell()
+        try:
+            await self._apply(candidate.objects)
+            await self._await(has_worked, self._patience_s(candidate))
+            if candidate.update and not has_worked():
+                await self._apply(candidate.update)
+                await self._await(has_worked, self._patience_s(candidate))
+        except StepRejected as error:
+            self._report(
+                Reaction(Grade.REJECTED, str(error), evolve(self._recent(), log=str(error)))
+            )
+        else:
+            self._report(assess(self._recent()))
+
+    async def _apply(self, objects: Sequence[Object]) -> None:
+        await self._user.take(Step("the API rejects it", with_namespaces(objects)))
+
+    def _patience_s(self, candidate: Input) -> float:
+        kind = self._observation().kind_of(candidate.main)
+        watched = {line.resource for line in self.record.lines if line.verb == "watch"}
+        # The likeliest input gets the time of a slow handler or a timer, where waiting is cheap.
+        least_s = self._test.operator.linger_s if self._observer.step == 1 else 0
+        return max(least_s, _IDLE_S if kind and kind.plural in watched else _POLL_S)
+
+    async def _await(
+        self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
+    ) -> None:
+        """Wait until the operator is done and quiet, or has had ``idle_s`` with nothing to do."""
+        observer, pace, quiet_s = self._observer, self._test.operator.pace, self._test.quiet_s
+        observer.last_activity_s = anyio.current_time()
+        deadline_s = anyio.current_time() + (START_S + idle_s) * pace
+        done = False
+        while idle_s > 0 and anyio.current_time() < deadline_s and not is_over():
+            await anyio.sleep(quiet_s / 2 * pace)
+            if self._supervisor.is_busy:
+                continue
+            idle_s -= quiet_s / 2
+            if not done and (done := is_done()):
+                idle_s = _IDLE_S
+            if done and anyio.current_time() - observer.last_activity_s >= quiet_s * pace:
+                return
+
+    async def _remove_input(self, existing: set[Key]) -> None:
+        """Delete the last input, with force if its finalizers stay."""
+        applied = self._user.applied
+        for key in [key for key in applied if key in existing]:
+            del applied[key]
+        if not applied:
+            return
+        await self._user.delete_applied(existing)
+        await self._await(lambda: True, _IDLE_S)
+        if remaining := sorted(applied.keys() & self._observer.state.keys()):
+            for key in remaining:
+                patch = {"metadata": {"finalizers": None}}
+                with suppress(StatusError):
+                    await self.cluster.client.patch(
+                        applied[key], key.name, patch, key.namespace or None
+                    )
+            await self._await(lambda: self._observer.state.keys().isdisjoint(remaining), _POLL_S)
+        applied.clear()
+
+    def _report(self, reaction: Reaction) -> None:
+        assert self._current
+        tried, self._current = self._current, None
+        self._chooser.report(tried, reaction, self._observation())
+
+    def _observation(self) -> Observation:
+        kinds = served_kinds(list(self._observer.objects.values()))
+        return Observation(kinds, list(self._watches), self._test.namespace)
+
+    def _recent(self) -> Record:
+        return self._since(self._first_moment, self._first_byte)
+
+    def _since(self, moment: int, byte: int) -> Record:
+        """Return the rest of the record from a moment and a byte of the operator's output on."""
+        output = self._output.getvalue()[byte:]
+        writes = [
+            (offset - byte, at_s, position - moment)
+            for offset, at_s, position in self._output.writes
+            if offset >= byte
+        ]
+        redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
+        moments = self.record.moments[moment:]
+        return evolve(
+            self.record,
+            moments=moments,
+            end=dict(self._observer.state),
+            log=output.decode(errors="replace"),
+            output=split_log(output, writes, redactions),
+            refusals=[
+                each for each in self.record.refusals if moments and each[0] >= moments[0].at_s
+            ],
+        )

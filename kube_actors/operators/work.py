@@ -1,0 +1,94 @@
+"""Tells an operator's real work from its framework's bookkeeping. Pure.
+
+Bookkeeping is what a framework writes for any object, whatever the operator then does: finalizers,
+kopf's annotations and peering, the observed generation, leader election and Events.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.debug import Traced
+from kube_actors.operators.record import (
+    OUTSIDE_API,
+    STAND_IN,
+    Change,
+    Key,
+    Moment,
+    is_custom,
+    is_write,
+    key_of,
+)
+
+_ANNOTATION = re.compile(r"kopf|last-(handled|applied)-configuration|touch-dummy")
+_HANDLER_PROGRESS = re.compile(r'\{"started":.*"retries":')
+
+
+class Work(NamedTuple):
+    """One effect of the operator. ``is_status`` marks a change of nothing but a status."""
+
+    key: Key
+    text: str
+    is_status: bool = False
+
+
+def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
+    """Yield the operator's effects in a part of a run, without bookkeeping and no-op writes."""
+    changes = {
+        (event.key, event.revision): event for _, _, event in moments if isinstance(event, Change)
+    }
+    for _, step, event in moments:
+        if isinstance(event, Change) and event.key.resource in OUTSIDE_API:
+            if step > 0 and event.before is None:
+                yield Work(event.key, f"write {event.key}")
+        elif isinstance(event, Traced) and 0 < event.code < 300:
+            key = key_of(event)
+            if event.resource == STAND_IN:
+                yield Work(key, event.about)
+            elif is_write(event) and not key.resource.endswith("kopfpeerings"):
+                yield from _effect(event, changes.get((key, event.version)))
+
+
+def _effect(line: Traced, change: Change | None) -> Iterator[Work]:
+    key = key_of(line)
+    may_set_status = is_custom(key) or line.resource.endswith("/status")
+    if line.verb.startswith("delete") or line.resource in ("pods/eviction", "pods/binding"):
+        yield Work(key, line.about)
+    elif change is None or change.after is None:
+        return
+    elif change.before is None:
+        # A write that changes nothing returns the version of whoever wrote last.
+        if line.code == 201:
+            yield Work(key, line.about)
+    elif _content(change.before) != _content(change.after):
+        yield Work(key, line.about)
+    elif may_set_status and _status(change.before) != _status(change.after):
+        yield Work(key, line.about, is_status=True)
+
+
+def _content(obj: Object) -> Object:
+    metadata = obj["metadata"]
+    annotations = {
+        name: text
+        for name, text in (metadata.get("annotations") or {}).items()
+        if not (_ANNOTATION.search(name) or _HANDLER_PROGRESS.match(text))
+    }
+    kept = annotations, metadata.get("labels") or {}, metadata.get("ownerReferences") or []
+    return _without_empty(obj | {"metadata": kept, "status": None})
+
+
+def _status(obj: Object) -> Any:
+    status = obj.get("status") or {}
+    if not isinstance(status, dict):
+        return status
+    return _without_empty(status | {"kopf": None, "observedGeneration": None})
+
+
+def _without_empty(fields: Object) -> Object:
+    """Drop empty fields, which a typed client adds when it updates an object for its finalizer."""
+    pruned = {
+        name: _without_empty(value) if isinstance(value, dict) else value
+        for name, value in fields.items()
+    }
+    return {name: value for name, value in pruned.items() if value not in (None, "", {}, [])}
