@@ -263,7 +263,6 @@ def test_the_sample_that_its_kustomization_names_comes_first() -> None:
 
 
 @pytest.mark.system("helm")
-@pytest.mark.usefixtures("helm")
 def test_local_chart_dependencies_are_built_outside_the_checkout() -> None:
     chart = "apiVersion: v2\nname: %s\nversion: 0.1.0\ndependencies: [%s]"
     local = "{name: b, version: 0.1.0, repository: 'file://../b'}"
@@ -342,7 +341,7 @@ def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
 def test_bookkeeping_is_not_real_work(change: dict[str, Any], grade: Grade) -> None:
     key = Key("example.com", "widgets", "default", "a")
     before: dict[str, Any] = {"metadata": {}}
-    write = Moment(0, 1, Traced(0, verb="patch", code=200, version=7, **key._asdict()))
+    write = Moment(0, 1, Traced(at_s=0, verb="patch", code=200, version=7, **key._asdict()))
     changed = Moment(0, 1, Change(7, key, before, before | change))
     record = Record(0, [write, changed], {key: before | change})
     assert assess(record).grade is grade

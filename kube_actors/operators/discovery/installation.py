@@ -131,7 +131,8 @@ def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
     def is_near(path: Path) -> bool:
         if is_auxiliary(path) and not is_auxiliary(workload):
             return False
-        return path.is_relative_to(workload.parent)
+        has_roles = path.parent == workload.parent.parent / "rbac"
+        return has_roles or path.is_relative_to(workload.parent)
 
     chosen = [workload]
     known = names(workload)

@@ -147,7 +147,7 @@ def python_options(
     roots = [layout.module_root(module) for module in modules if module != "kopf"]
     roots += [_import_root(path) for path in files if _import_root(path) != path.parent]
     roots += map(layout.copied, filter(None, layout.image.env.get("PYTHONPATH", "").split(":")))
-    implied = (None, workdir) if program[0] == "-m" else (None,)
+    implied = (None, workdir) if modules not in ([], ["kopf"]) else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
         yield Choice("env", f"PYTHONPATH={os.pathsep.join(paths)}", "its modules are there")
 

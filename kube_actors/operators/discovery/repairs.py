@@ -163,11 +163,12 @@ def repair_start(
     if "serving-certs" in output and '"ENABLE_WEBHOOKS"' in repository.source:
         yield Choice("env", "ENABLE_WEBHOOKS=false", "its webhooks are not installed")
     for module in re.findall(r"No module named '(\w+)'", output)[:1]:
-        for path in repository.sources(".py"):
-            package = path.parent if path.name == "__init__.py" else path.with_suffix("")
-            if package.name == module:
-                yield Choice("env", f"PYTHONPATH={package.parent}", f"{module} is there")
-                break
+        paths = (each for path in repository.sources(".py") for each in (path, *path.parents))
+        root = next((str(path.parent) for path in paths if path.stem == module), None)
+        known = test.operator.arguments.get("env", {}).get("PYTHONPATH", "").split(":")
+        if root and root not in known:
+            value = ":".join(filter(None, [*known, root]))
+            yield Choice("env", f"PYTHONPATH={value}", f"{module} is there")
     yield from missing_variables(output, test.namespace, repository)
 
 

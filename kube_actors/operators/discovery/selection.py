@@ -231,7 +231,8 @@ class _InputSearch:
         self._seen = seen
         if self._start is None:
             self._start = assess(record)
-            self._show(f"  {_describe_watches(seen)}")
+            denied = [f"; `{line.about}` is forbidden" for line in record.lines if line.code == 403]
+            self._show(f"  {_describe_watches(seen)}{''.join(denied[-1:])}")
         grades = [reaction.grade for _, reaction in self._tried]
         # An operator may only be probing for an optional kind, unless it cannot start without.
         if Grade.WORKS not in grades and (grades or "should be installed" in record.log):
