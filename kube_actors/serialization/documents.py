@@ -44,6 +44,8 @@ class Document:
         with suppress(InputError):  # Not all JSON is YAML.
             for document in load_yaml(self._text, FILE_VALUES_MAX, as_typed=True):
                 return document.value
+        with suppress(ValueError):
+            return json.loads(self._text, parse_float=str, parse_int=str)
         return self.value
 
     def error(self, problem: str, *keys: str | int) -> InputError:

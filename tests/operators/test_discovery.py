@@ -1,6 +1,7 @@
 """A bare ``kube-actors test``: what it finds in a repository, and its configuration file."""
 
 import json
+import os
 import shlex
 import shutil
 from pathlib import Path
@@ -20,6 +21,7 @@ from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.record import Change, Key, Moment, Record
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
+from tests.programs import HELM
 
 HANDLERS = "import kopf\n@kopf.on.create('widgets')\ndef create(**_): pass\n"
 MAIN = "package main\n\nfunc main() { %s }\n"
@@ -263,7 +265,10 @@ def test_the_sample_that_its_kustomization_names_comes_first() -> None:
 
 
 @pytest.mark.system("helm")
-def test_local_chart_dependencies_are_built_outside_the_checkout() -> None:
+def test_local_chart_dependencies_are_built_outside_the_checkout(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)
     chart = "apiVersion: v2\nname: %s\nversion: 0.1.0\ndependencies: [%s]"
     local = "{name: b, version: 0.1.0, repository: 'file://../b'}"
     remote = "{name: db, version: 1.x.x, repository: 'https://db.invalid', condition: db.enabled}"

@@ -35,12 +35,16 @@ Reader = Callable[[Sequence[Choice]], Deployment]
 def find_installations(
     repository: Repository, read: Reader, passed_over: Callable[[str], None]
 ) -> Iterator[list[Choice]]:
-    """Yield the options of each installation, last one whose workload has no roles.
+    """Yield the options of each installation, or else of one whose workload has no roles.
 
     ``passed_over`` gets the error of each that cannot be rendered.
     """
     unbound: list[Choice] = []
+    has_found = False
     for sources in islice(_candidates(repository), _TRIES_MAX):
+        is_part = sources[0].is_file() and is_rendered(sources[0].parent)
+        if has_found and (is_part or is_auxiliary(sources[0])):
+            continue
         options = [Choice("from", path.as_posix(), "it belongs with that") for path in sources]
         options += _crd_switches(repository, sources[0])
         try:
@@ -57,10 +61,11 @@ def find_installations(
             reason = f"it has {name}, with the container {container.get('name')}"
             choices[0] = choices[0]._replace(reason=reason)
             if _bound_namespaces(deployment):
+                has_found = True
                 yield _in_bound_namespace(choices, read)
             elif not unbound and _OPERATOR.search(name) and not is_auxiliary(sources[0]):
                 unbound = choices
-    if unbound:
+    if unbound and not has_found:
         yield unbound
 
 

@@ -15,6 +15,7 @@ from kube_actors.operators.discovery.observation import Grade, Observation, Reac
 from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
+from kube_actors.operators.logs import last_error
 from kube_actors.operators.record import Record
 from kube_actors.operators.startup import describe_start_failure
 
@@ -173,6 +174,8 @@ class Selection:
                 record.violate("alive", "; ".join(v.text for v in record.violations.values()))
             failure = describe_start_failure(record)
             summary = record.violations["alive"].text
+            if (logged := last_error(record.output)) and logged.text[:20] not in summary:
+                summary = f"it logs {logged.text}; {summary}"
         self._show(f"  {shorten(summary, _LINE_MAX)}")
         if test:
             search.propose(repairs.missing_definitions(record, self._candidates.repository))
