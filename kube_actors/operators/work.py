@@ -55,6 +55,8 @@ def _effect(line: Traced, change: Change | None) -> Iterator[Work]:
     may_set_status = is_custom(key) or line.resource.endswith("/status")
     if line.verb.startswith("delete") or line.resource in ("pods/eviction", "pods/binding"):
         yield Work(key, line.about)
+    elif line.verb != "create" and not line.version:
+        yield Work(key, line.about)  # Its effect is unknown, as with a response in YAML.
     elif change is None or change.after is None:
         return
     elif change.before is None:

@@ -126,7 +126,8 @@ def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Pat
     scenarios = ("add:spec.colour*", "rollback:*")
     verdict = search_scenarios(test, scenarios=scenarios, with_faults=False)
     assert verdict.findings == []
-    (warning,) = verdict.warnings
+    idle, warning = verdict.warnings
+    assert "only bookkeeping" in idle.text
     assert (warning.scenario, warning.also) == ("rollback:spec.colour", ())
     assert "it is not retried" in warning.text
 
