@@ -128,7 +128,8 @@ class HostLoop:
 def fork_with_loop() -> int:
     """Fork, and let the child go on with its copy of the running asyncio loop and its clusters.
 
-    This is sound only for simulated clusters, which have no sockets, threads or stored files.
+    This is sound only for clusters of simulated nodes, without busy threads or stored files. The
+    child has none of their sockets.
     Returns what ``os.fork`` does.
     """
     loop, task = asyncio.get_running_loop(), asyncio.current_task()

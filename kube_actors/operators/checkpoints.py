@@ -4,18 +4,25 @@ Until its first fault is armed, a run is the fault-free run. So one process make
 leaves a paused copy of itself before each step. The operator's process is rebuilt in each fork by
 replaying its input. A forked run has the record of a run from boot; whatever goes wrong with it,
 such as an operator that does not repeat itself, the run is made from an earlier point instead.
+
+A command cannot be replayed, so its runs share only the cluster with the test's set-up applied.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from contextlib import ExitStack
 from copy import copy
+from tempfile import mkdtemp
 
+import anyio
+
+from kube_actors.host import is_skipping, skipped_time
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.injection_points import InjectionPoint
-from kube_actors.operators.record import Record, Timing
+from kube_actors.operators.record import NOISE, Record, Remark, State, Timing
 from kube_actors.operators.run import OperatorRun, Variant, run_once
-from kube_actors.operators.runners import Program
+from kube_actors.operators.runners import NO_NAMESPACES, Command, ForkableLoop, Program
 from kube_actors.simulation import runner
 
 SEED = 0
@@ -23,6 +30,7 @@ SEED = 0
 _RUNS_MIN = 2
 """A checkpoint costs about as much as it saves one run."""
 _CHECKPOINTS_MAX = 8
+_QUIET_S, _SETTLE_MAX_S = 0.5, 5.0
 
 
 class Checkpoints(runner.Forks[Record]):
@@ -47,7 +55,11 @@ class Checkpoints(runner.Forks[Record]):
         self._fault_free = fault_free
         self._mask = mask
         points = {0, *steps} if steps and can_fork(test) else ()
-        super().__init__(lambda: OperatorRun(copy(test), SEED, (), fault_free, mask), points)
+        if isinstance(test.operator, Command):
+            points = {0} if points and not _lacked_namespaces(fault_free) else ()
+            super().__init__(lambda: _CommandRun(copy(test), fault_free, mask), points)
+        else:
+            super().__init__(lambda: OperatorRun(copy(test), SEED, (), fault_free, mask), points)
 
     def run(
         self,
@@ -73,6 +85,62 @@ class Checkpoints(runner.Forks[Record]):
         return run_once(test, seed, faults, fault_free, mask, timing=timing)
 
 
+class _CommandRun(OperatorRun):
+    """A cluster that idles in real time, and whose forks each run a command on skipped time.
+
+    The API's listener stays behind: a fork serves the API inside the command's own network.
+    """
+
+    is_forkable = True
+
+    def __init__(self, test: OperatorTest, fault_free: Record, mask: Mask) -> None:
+        super().__init__(test, SEED, (), fault_free, mask)
+        self._loop = ForkableLoop()
+        self._skipping = ExitStack()
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        self._directory = mkdtemp()  # ``Forks`` removes it.
+        anyio.run(main, backend_options={"loop_factory": lambda: self._loop})
+
+    def suspend(self) -> bool:
+        self._skipping.close()
+        return super().suspend()
+
+    async def _before_start(self) -> None:
+        """Let the controllers react to the set-up, then serve forks until an object changes."""
+        assert self._server
+        observer = self._observer
+        with anyio.move_on_after(_SETTLE_MAX_S):
+            while True:
+                ready = self._lasting_objects()
+                await anyio.sleep(_QUIET_S)
+                if ready == self._lasting_objects():
+                    break
+
+        def is_forkable() -> bool:
+            has_only_listener = self._loop.descriptor_count <= 1
+            return has_only_listener and runner.can_fork() and ready == self._lasting_objects()
+
+        ready_s = observer.elapsed_s
+        self._adopt(await self._server.idle(0, is_forkable))
+        self._loop.continue_in_fork()
+        observer.set_elapsed(ready_s)
+        self._skipping.enter_context(skipped_time(observer.note))
+        if not self.resume():
+            self._server.exit()
+
+    def _lasting_objects(self) -> State:
+        """Return the objects that no heartbeat changes."""
+        state = self._observer.state
+        return {key: state[key] for key in state if key.resource not in ("nodes", *NOISE)}
+
+
+def _lacked_namespaces(record: Record) -> bool:
+    """Check whether the machine denied a run's command its own namespaces."""
+    remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
+    return any(remark.text.startswith(NO_NAMESPACES) for remark in remarks)
+
+
 def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
     """Return the steps at which a checkpoint pays, given the faults of each run of ``SEED``."""
     runs = Counter(map(_first_step, planned))
@@ -82,7 +150,12 @@ def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
 def can_fork(test: OperatorTest) -> bool:
     """Check whether a forked run of this test would be safe, and lose nothing that a user sees."""
     operator = test.operator
-    if not isinstance(operator, Program) or operator.is_function or test.images:
+    if isinstance(operator, Command):
+        has_own_network = test.deployment is not None and not test.deployment.host_network
+        is_suitable = has_own_network and operator.skips_idle and not is_skipping()
+    else:
+        is_suitable = isinstance(operator, Program) and not operator.is_function
+    if not is_suitable or test.images:
         return False
     # What the caller's functions do to the caller's variables would stay in the child.
     modules = (getattr(check, "__module__", "") or "" for check in (*test.expect, *test.always))

@@ -71,6 +71,7 @@ class Observer:
         self._began_s = self._window_start_s = self.last_activity_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
         self._outside: dict[str, dict[str, str]] = {}
+        self._next_changes: dict[tuple[str, ...], anyio.Event] = {}
         self._request_counts: Counter[str] = Counter()
         self._seen_requests: set[tuple[int, str]] = set()
 
@@ -78,6 +79,18 @@ class Observer:
     def elapsed_s(self) -> float:
         """The time since the run began, on the cluster's clock."""
         return anyio.current_time() - self._began_s
+
+    def clock(self) -> float:
+        """Return ``elapsed_s``, also outside of a task."""
+        return self._clock() - self._began_s
+
+    def set_elapsed(self, elapsed_s: float) -> None:
+        """Set the run's clock back, to leave out the time that its cluster waited for it."""
+        self._began_s = self._clock() - elapsed_s
+
+    def next_change(self, *resources: str) -> anyio.Event:
+        """Return an event for the next change of ``resources``, or by default any but ``NOISE``."""
+        return self._next_changes.setdefault(resources, anyio.Event())
 
     def violate(self, invariant: str, text: str) -> None:
         """Record a violation, and end the scenario unless it is only a warning.
@@ -100,7 +113,7 @@ class Observer:
 
     def refused(self, target: str) -> None:
         """Record that the operator failed to connect to ``target``."""
-        self._record.refusals.append((round(self._clock() - self._began_s, 4), target))
+        self._record.refusals.append((round(self.clock(), 4), target))
 
     def on_request(self, line: Traced) -> None:
         """Record a request, a watch event or an injected fault."""
@@ -178,6 +191,9 @@ class Observer:
         if parts is None:
             return
         key = self._record.revisions[str(kv.mod_revision)] = Key(*parts)
+        for resources in list(self._next_changes):
+            if key.resource in resources or not (resources or key.resource in NOISE):
+                self._next_changes.pop(resources).set()
         before = self.state.pop(key, None)
         self.objects.pop(key, None)
         if kv.value:

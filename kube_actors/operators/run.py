@@ -1,6 +1,5 @@
 """One run: a fresh cluster, the operator, the scenario with its faults, and then the oracles."""
 
-import asyncio
 import logging
 import math
 import shutil
@@ -259,19 +258,26 @@ class OperatorRun(ClusterRun[Record]):
         self._fork_directory = mkdtemp()
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
+    async def _before_start(self) -> None:
+        """Allow a fork of the cluster to which only the set-up has been applied."""
+        self._before_step(0)
+
     def _before_step(self, step: int) -> None:
         """Allow a fork here. A forked run continues with the faults and variant requested for it.
 
         That is sound because nothing so far has depended on the faults from this step on.
         """
         if request := self.checkpoint(step):
-            self._faults[:], variant = request
-            if variant:
-                steps, self._fault_free, self._mask, self._timing = variant
-                self.record.timing = self._timing
-                if steps is not None:
-                    self._test.steps = steps
-                    self._test.expect = ()  # They hold only for the original steps.
+            self._adopt(request)
+
+    def _adopt(self, request: tuple[Sequence[InjectionPoint], Variant | None]) -> None:
+        self._faults[:], variant = request
+        if variant:
+            steps, self._fault_free, self._mask, self._timing = variant
+            self.record.timing = self._timing
+            if steps is not None:
+                self._test.steps = steps
+                self._test.expect = ()  # They hold only for the original steps.
 
     @property
     def _is_first_run(self) -> bool:
@@ -282,10 +288,10 @@ class OperatorRun(ClusterRun[Record]):
         test = self._test
         operator = self._test.operator
         self._observer = Observer(test, self.record)
-        began_s = anyio.current_time()
-        clock = asyncio.get_running_loop().time
-        self._output.clock = lambda: clock() - began_s
+        self._output.clock = self._observer.clock
         single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
+        if getattr(operator, "skips_idle", False):
+            single_master = evolve(_SINGLE_MASTER_VIRTUAL, lazy_leases=True)
         return Cluster(
             test.masters,
             test.nodes,
@@ -310,11 +316,15 @@ class OperatorRun(ClusterRun[Record]):
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
         account = test.account.partition("/")[2] or "operator"
         stage = evolve(
-            stage, refused=observer.refused, account=account, servers=self._servers(namespace)
+            stage,
+            refused=observer.refused,
+            next_change=observer.next_change,
+            account=account,
+            servers=self._servers(namespace),
         )
         self._pod = Pod(test.operator, test.deployment, stage)
         await self._pod.prepare()
-        self._before_step(0)
+        await self._before_start()
         if self._pod.writable:
             report = partial(observer.set_outside, VOLUME_FILES)
             period_s = test.quiet_s * test.operator.pace / 2

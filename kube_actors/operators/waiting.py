@@ -15,6 +15,8 @@ from kube_actors.operators.user import User
 
 START_S = 120.0
 """The time that a cluster or an operator may take to start."""
+_RECHECK_S = 10.0
+"""On skipped time, where each look costs a jump, the longest pause while no object changes."""
 
 
 class Waiter:
@@ -37,6 +39,7 @@ class Waiter:
         self._supervisor = supervisor
         self._user = user
         self._pace = test.operator.pace
+        self._skips_idle = getattr(test.operator, "skips_idle", False)
         self._mask = mask
         self._pending = PendingWork(timing, self._pace, mask, self._lease_duration)
         self._moments_seen = 0
@@ -62,6 +65,9 @@ class Waiter:
             violation = next(((name, text) for name, text in results if text), None)
             if violation is None or anyio.current_time() >= deadline_s:
                 return violation
+            if self._skips_idle:
+                with anyio.move_on_after(min(_RECHECK_S, deadline_s - anyio.current_time())):
+                    await self._observer.next_change().wait()
 
     async def retries(self) -> None:
         """Wait until the operator has retried requests that a fault failed; a retry may do harm."""
@@ -95,8 +101,11 @@ class Waiter:
         settle_deadline_s = observer.last_activity_s + settle_s
         final_deadline_s = settle_deadline_s + START_S * pace
         check_interval_s = quiet_s / 4
+        awaits_lease = False
         while (now_s := anyio.current_time()) < observer.last_activity_s + quiet_s:
-            await anyio.sleep(check_interval_s)
+            await anyio.sleep(
+                2 * quiet_s if awaits_lease and self._skips_idle else check_interval_s
+            )
             slept_s = anyio.current_time() - now_s
             awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
             if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):

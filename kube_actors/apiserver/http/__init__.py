@@ -12,7 +12,7 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.apiserver.http.connection import ASGI, PUT_OFF, AsgiApp, Endpoint, serve_connection
 from kube_actors.apiserver.http.exchange import HALF_A_HEAD, MORE, ONE_WAY, ClientGone
 from kube_actors.apiserver.http.limits import Limits
-from kube_actors.apiserver.http.server import Drain, serve
+from kube_actors.apiserver.http.server import Drain, connection_handler, serve
 
 if TYPE_CHECKING:
     from kube_actors.apiserver.http.websocket import as_request
@@ -31,6 +31,7 @@ __all__ = [
     "HALF_A_HEAD",
     "Limits",
     "as_request",
+    "connection_handler",
     "serve",
     "serve_connection",
 ]

@@ -8,7 +8,7 @@ ones, and gives requests in progress a grace period.
 import logging
 import ssl
 from collections import OrderedDict
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from functools import lru_cache, partial
 from importlib import import_module
 from importlib.util import find_spec
@@ -142,6 +142,25 @@ async def serve(
 
     This sets the ALPN protocols on ``tls``.
     """
+    draining = drain or Drain()
+    handle = connection_handler(app, tls=tls, limits=limits, drain=draining)
+    async with anyio.create_task_group() as connections, anyio.create_task_group() as accepting:
+        accepting.start_soon(tcp_listening.serve, listener, handle, connections, _trouble)
+        await draining.wait_begun()
+        accepting.cancel_scope.cancel()
+        with anyio.move_on_after(grace_s):
+            await draining.wait_empty()
+        connections.cancel_scope.cancel()
+
+
+def connection_handler(
+    app: AsgiApp,
+    *,
+    tls: ssl.SSLContext | None = None,
+    limits: Limits | None = None,
+    drain: Drain | None = None,
+) -> Callable[[AnyByteStream], Coroutine[Any, Any, None]]:
+    """Return the function with which ``serve`` serves and closes each accepted connection."""
     if tls is not None:
         tls.set_alpn_protocols(["h2", "http/1.1"] if find_spec("h2") else ["http/1.1"])
     chosen, draining = limits or Limits(), drain or Drain()
@@ -150,13 +169,7 @@ async def serve(
     async def handle(stream: AnyByteStream) -> None:
         await _handle(app, stream, tls, chosen, draining, streams)
 
-    async with anyio.create_task_group() as connections, anyio.create_task_group() as accepting:
-        accepting.start_soon(tcp_listening.serve, listener, handle, connections, _trouble)
-        await draining.wait_begun()
-        accepting.cancel_scope.cancel()
-        with anyio.move_on_after(grace_s):
-            await draining.wait_empty()
-        connections.cancel_scope.cancel()
+    return handle
 
 
 def _trouble(text: str) -> None:

@@ -145,8 +145,10 @@ class Pod:
 
     async def _sync_volumes(self, pod: Object) -> None:
         """Follow Secrets and ConfigMaps: an operator may fill the Secret that it mounts."""
+        next_change = self._stage.next_change if self._is_process else None
         while True:
             await anyio.sleep(_SYNC_S if self._is_process else _SYNC_VIRTUAL_S)
+            outdated = next_change("secrets", "configmaps") if next_change else None
             try:
                 files = volume_files(pod, await self._sources(pod))
             except (MissingReference, StatusError, ActorError):
@@ -154,6 +156,8 @@ class Pod:
             changed = {path: data for path, data in files.items() if self._files.get(path) != data}
             self._files.update(changed)
             self._stage.write_files(changed)
+            if outdated:
+                await outdated.wait()
 
     def _route(self, hook: Hook, service: Object | None) -> Route | None:
         """Return the route by which the API server calls a webhook in the operator.

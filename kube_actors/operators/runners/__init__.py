@@ -5,6 +5,8 @@ $KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
 """
 
 from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.loops import ForkableLoop
+from kube_actors.operators.runners.namespaces import NO_NAMESPACES
 from kube_actors.operators.runners.program import Program
 from kube_actors.operators.runners.protocol import (
     Operator,
@@ -18,7 +20,9 @@ from kube_actors.operators.runners.protocol import (
 from kube_actors.operators.runners.servers import Servers
 
 __all__ = [
+    "NO_NAMESPACES",
     "Command",
+    "ForkableLoop",
     "Operator",
     "OperatorInstance",
     "Output",

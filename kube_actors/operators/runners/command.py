@@ -1,8 +1,6 @@
 """An operator as a process: any language, over HTTPS, in real or skipped time."""
 
-import asyncio
 import os
-import selectors
 import shlex
 import signal
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -13,11 +11,19 @@ from typing import Any
 
 import anyio
 
-from kube_actors.host import runs_processes, skipped_time, skipping_obstacle, skipping_status
+from kube_actors.host import (
+    is_skipping,
+    runs_processes,
+    skipped_time,
+    skipping_obstacle,
+    skipping_status,
+)
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
+from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
+from kube_actors.simulation.runner import CoalescingLoop
 
 
 class Command:
@@ -68,7 +74,8 @@ class Command:
         """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
         self._notes.clear()
         with skipped_time(self._notes.append) if self._wants_skipping else nullcontext():
-            loop = partial(_ScaledTimeLoop, self.pace) if self.pace != 1 else None
+            scaled = partial(ScaledTimeLoop, self.pace) if self.pace != 1 else None
+            loop = CoalescingLoop if is_skipping() else scaled
             anyio.run(main, backend_options={"loop_factory": loop})
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
@@ -153,20 +160,3 @@ def _is_runnable(pid: int) -> bool:
     except OSError:
         # It has just exited, which wakes the process that waited for it.
         return True
-
-
-class _ScaledTimeSelector(selectors.DefaultSelector):
-    pace = 1.0
-
-    def select(self, timeout: float | None = None) -> Any:
-        return super().select(None if timeout is None else timeout / self.pace)
-
-
-class _ScaledTimeLoop(asyncio.SelectorEventLoop):
-    def __init__(self, pace: float) -> None:
-        selector = _ScaledTimeSelector()
-        self._pace = selector.pace = pace
-        super().__init__(selector)
-
-    def time(self) -> float:
-        return super().time() * self._pace

@@ -12,11 +12,14 @@ import anyio
 from anyio.abc import ByteStream
 
 from kube_actors.actor.tcp import BareStream
+from kube_actors.apiserver.auth import server_context
+from kube_actors.apiserver.http import connection_handler
 from kube_actors.network import connect_socket, connect_tcp
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 
+NO_NAMESPACES = "the pod's files are not mounted, for lack of namespaces"
 _SCRIPT = Path(__file__).with_stem("namespace_init")
 _LOOPBACK = "127.0.0.1"
 
@@ -63,11 +66,11 @@ class Namespaces:
             yield
 
     async def serve(self) -> None:
-        """Relay the process's connections to the API server, until cancelled."""
+        """Serve the process's connections to the API server, until cancelled."""
         control = self._sockets.enter_context(await _accept(self._listener))
         status, listener = await _receive(control)
         if status not in ("ok", ""):
-            self._stage.note(f"the pod's files are not mounted, for lack of namespaces: {status}")
+            self._stage.note(f"{NO_NAMESPACES}: {status}")
         if listener is None:
             if self._stage.servers and status:
                 self._stage.note("without its own network, it reaches no HTTP stand-in or operand")
@@ -75,9 +78,12 @@ class Namespaces:
             return
         self._control = control
         self._sockets.enter_context(listener)
+        cluster = self._stage.cluster
+        tls = server_context(cluster.keys.server, cluster.keys.authority.certificate_pem)
+        self._serve_api = connection_handler(cluster.app, tls=tls)
         while True:
             # What the process has sent still arrives after its death.
-            self._stage.tasks.start_soon(self._relay, await _accept(listener))
+            self._stage.tasks.start_soon(self._serve_connection, await _accept(listener))
 
     async def _dial(self, port: int) -> ByteStream:
         """Connect to a port of the process. Raises OSError."""
@@ -92,8 +98,8 @@ class Namespaces:
             raise ConnectionRefusedError("the operator is not running")
         return await connect_socket(passed_socket, _LOOPBACK, port)
 
-    async def _relay(self, accepted: socket.socket) -> None:
-        """Forward a connection from the operator's network namespace to the API server.
+    async def _serve_connection(self, accepted: socket.socket) -> None:
+        """Serve the API on a connection from the operator's network namespace.
 
         The proxy for stand-ins shares that port, and gets the connections that do not begin with
         TLS.
@@ -105,20 +111,7 @@ class Namespaces:
                     async with BareStream(accepted) as client:
                         await serve_proxy(self._stage, client)
                     return
-            async with (
-                BareStream(accepted) as inside,
-                await connect_tcp(_LOOPBACK, self._api_port) as outside,
-                anyio.create_task_group() as tasks,
-            ):
-                tasks.start_soon(_copy, inside, outside, tasks.cancel_scope)
-                tasks.start_soon(_copy, outside, inside, tasks.cancel_scope)
-
-
-async def _copy(source: ByteStream, sink: ByteStream, relay_scope: anyio.CancelScope) -> None:
-    with suppress(*STREAM_ERRORS):
-        async for data in source:
-            await sink.send(data)
-    relay_scope.cancel()
+            await self._serve_api(BareStream(accepted))
 
 
 async def _accept(listener: socket.socket) -> socket.socket:

@@ -10,6 +10,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, Protocol, runtime_checkable
 
+import anyio
 import orjson
 from anyio.abc import ByteStream, TaskGroup
 from attrs import field, frozen
@@ -87,6 +88,8 @@ class Stage:
     private_network: bool = field(default=False, kw_only=True)
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
+    next_change: Callable[..., anyio.Event] | None = field(default=None, kw_only=True)
+    """Returns an event for the next change of an object of the resources that it is given."""
     servers: Servers | None = field(default=None, kw_only=True)
     account: str = field(default="operator", kw_only=True)
 

@@ -16,6 +16,7 @@ from kube_actors.operators.fields import Difference
 from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_recently
 from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
+from kube_actors.operators.run import run_once
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.timing import extended, reactions
 from kube_actors.operators.verdict import Diagnosis
@@ -237,7 +238,9 @@ class Prober:
             long_timing = extended(test, timing)
             final_wait_s = long_timing.settle_s if longest else timing.settle_s
             timing = evolve(long_timing, final_wait_s=final_wait_s)
-        record = self._checkpoints.run(test, seed, mask=self.mask, timing=timing)
+        # A command's forked cluster is older than a new one, which must not decide a finding.
+        run = run_once if longer and test.operator.real_time else self._checkpoints.run
+        record = run(test, seed, mask=self.mask, timing=timing)
         if is_reusable:
             self._recent.append((steps, record))
         return record

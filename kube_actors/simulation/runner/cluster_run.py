@@ -99,6 +99,11 @@ class ClusterRun(ABC, Generic[R]):
             if line not in self.errors:
                 self.errors.append(line)
 
+    @property
+    def is_forkable(self) -> bool:
+        """True if the run's event loop can go on in a fork."""
+        return not self.real_time and self.backend == "asyncio"
+
     def suspend(self) -> bool:
         """End what a fork cannot copy, such as a child process. Return False if that fails."""
         return True

@@ -15,6 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn
 
+import anyio
+
 from kube_actors.cluster import fork_with_loop
 from kube_actors.host import blocking_socket_pair
 
@@ -52,18 +54,36 @@ class ForkServer:
         if self._controls and self._fork([control]):
             return None
         self._close_controls()
+        while not (client := self._fork_for_client(control)):
+            pass
+        return _receive(client)
+
+    async def idle(self, point: int, is_forkable: Callable[[], bool]) -> Any:
+        """Serve the last ``point`` while the event loop runs, since real time cannot be paused.
+
+        Returns only in children, with their requests. It exits once it is no longer forkable.
+        """
+        control = self._controls.pop(point)
         while True:
-            _, descriptors, _, _ = socket.recv_fds(control, bufsize=1, maxfds=1)
-            if not descriptors:
+            await anyio.wait_readable(control)
+            if not is_forkable():
                 self.exit()
-            client = socket.socket(fileno=descriptors[0])
-            client.setblocking(True)
-            exited = {pid for pid in self._children if os.waitpid(pid, os.WNOHANG)[0]}
-            self._children -= exited
-            if self._fork([control]):
-                self._client = client
+            if client := self._fork_for_client(control):
                 return _receive(client)
-            client.close()
+
+    def _fork_for_client(self, control: socket.socket) -> socket.socket | None:
+        """Fork for the next request. Returns its socket in the child, and None in the parent."""
+        _, descriptors, _, _ = socket.recv_fds(control, bufsize=1, maxfds=1)
+        if not descriptors:
+            self.exit()
+        client = socket.socket(fileno=descriptors[0])
+        client.setblocking(True)
+        self._children -= {pid for pid in self._children if os.waitpid(pid, os.WNOHANG)[0]}
+        if self._fork([control]):
+            self._client = client
+            return client
+        client.close()
+        return None
 
     def reply(self, result: object) -> NoReturn:
         """Answer this process's request, if it has one, and exit."""

@@ -28,7 +28,7 @@ class Forks(Generic[R]):
     """A context manager that serves forks of one run. Forked workers may share it.
 
     Args:
-        make_run: Returns the run, which must be on virtual time and asyncio. Its ``suspend`` must
+        make_run: Returns the run, which is forked only if it ``is_forkable``. Its ``suspend`` must
             end any process that it has started.
         points: The checkpoints to keep. With none, nothing is forked.
     """
@@ -108,7 +108,7 @@ class Forks(Generic[R]):
         # None of these processes unwinds its stack, so all their files go into one directory.
         tempfile.tempdir = str(self._directory)
         run = self._make_run()
-        if not run.real_time and run.backend == "asyncio":
+        if run.is_forkable:
             run.serve(ForkServer(controls, self._directory, run.suspend))
 
 

@@ -1,0 +1,47 @@
+"""The event loops of a cluster whose operator is a process: a faster one, and one to fork."""
+
+import asyncio
+import selectors
+import socket
+from typing import Any
+
+from kube_actors.simulation.runner import CoalescingLoop
+
+
+class _ScaledTimeSelector(selectors.DefaultSelector):
+    pace = 1.0
+
+    def select(self, timeout: float | None = None) -> Any:
+        return super().select(None if timeout is None else timeout / self.pace)
+
+
+class ScaledTimeLoop(asyncio.SelectorEventLoop):
+    """A loop whose clock runs ``pace`` times as fast as the machine's."""
+
+    def __init__(self, pace: float) -> None:
+        selector = _ScaledTimeSelector()
+        self._pace = selector.pace = pace
+        super().__init__(selector)
+
+    def time(self) -> float:
+        """Return the scaled time."""
+        return super().time() * self._pace
+
+
+class ForkableLoop(CoalescingLoop):
+    """A loop that can go on in a fork that one of its tasks makes, without its sockets."""
+
+    _selector: selectors.BaseSelector
+    _ssock: socket.socket
+
+    @property
+    def descriptor_count(self) -> int:
+        """The number of descriptors that it waits for, which a fork would not hear from."""
+        return len(self._selector.get_map().keys() - {self._ssock.fileno()})
+
+    def continue_in_fork(self) -> None:
+        """Replace the epoll and the wake-up socket, which are still shared with the parent."""
+        self._selector.close()
+        self._selector = selectors.DefaultSelector()
+        self._close_self_pipe()  # type: ignore[attr-defined]
+        self._make_self_pipe()  # type: ignore[attr-defined]
