@@ -38,8 +38,16 @@ Field = tuple[Key, str]
 class Baseline:
     """Runs a test without faults, to learn the final state and timing that later runs must match.
 
-    It creates ``verdict``, to which the search then adds its results. ``on_findings`` gets the
-    verdict so far whenever a round of runs has ended with findings. Raises InvalidTest.
+    It creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
+
+    Args:
+        test: The operator and its scenario.
+        jobs: The most runs at once.
+        cache: Keeps the runs that pass.
+        on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
+        defers: Leave the schedules to ``finish``. Until then, a run that ends as the fault-free one
+            has passed, but no failure can be judged.
+        varying: The fields that another scenario has shown to vary, as in ``Mask.learned``.
 
     Attributes:
         test: The test for further runs, which tolerates what fails without faults.
@@ -56,7 +64,12 @@ class Baseline:
         jobs: int,
         cache: Cache | None = None,
         on_findings: Callable[[Verdict], None] = lambda verdict: None,
+        *,
+        defers: bool = False,
+        varying: frozenset[str] = frozenset(),
     ) -> None:
+        self._defers = defers
+        self._varying = varying
         self.cache = cache or Cache()
         self._on_findings = on_findings
         self._establish(test, jobs)
@@ -124,6 +137,7 @@ class Baseline:
         """Start a new verdict with the first run, and make the other runs if that one passes."""
         test = self.test
         self._long_run: Record | None = None
+        self._mask_before_schedules: Mask | None = None
         self._tried_more_schedules = False
         self._long_run_wait_s = 0.0
         # Seed 0 comes later: the first run of a process is that in which libraries are imported.
@@ -132,7 +146,7 @@ class Baseline:
         if idle or _failures(first) - set(SAFETY):
             first = _first_run(self.cache, test, timing=extended(test, initial_timing(test)))
         check_start(test, first)
-        mask = Mask(test.ignore, given=test.given).learn_standing(first)
+        mask = Mask(test.ignore, self._varying, given=test.given).learn_standing(first)
         if first.leaks and not _failures(first):
             first, mask = _without_standing_objects(self.cache, test, first, mask)
         restart_changed_state = "idempotent" in first.violations
@@ -157,18 +171,38 @@ class Baseline:
         if goals and "goal" not in test.without:
             more = f"; and {len(goals) - _GOALS_MAX} more" if len(goals) > _GOALS_MAX else ""
             verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
-        seeds = [0, *range(2, test.schedules + 1)]
-        runs = self._run(seeds, self._timing)
-        if self.jobs > 1 and test.operator.real_time and any(_collided(run, first) for run in runs):
-            self.jobs = 1
-            runs = []
-            verdict.notes.append("runs did not overlap: two instances of the operator collide")
-            runs = self._run(seeds, self._timing)
-        runs = [self._confirm_and_report(run) for run in runs]
+        defers = self._defers and not self.cache.reused
+        runs = self._run_schedules([0] if defers else [0, *range(2, test.schedules + 1)])
         verdict.fault_free = runs[0]
         self.usable = not _failures(runs[0])
-        if self.usable:
+        if self.usable and defers:
+            # Two runs cannot tell a race from a volatile field, so this mask is provisional.
+            self._mask_before_schedules = verdict.mask
+            verdict.mask = verdict.mask.learn(first, runs[0])
+        elif self.usable:
             self._compare(runs)
+
+    @property
+    def is_finished(self) -> bool:
+        """True unless schedules are left for ``finish``."""
+        return self._mask_before_schedules is None
+
+    def finish(self) -> None:
+        """Run the schedules that were deferred, and add their findings to the verdict."""
+        if self._mask_before_schedules:
+            self.verdict.mask, self._mask_before_schedules = self._mask_before_schedules, None
+            runs = self._run_schedules(range(2, self.test.schedules + 1))
+            self._compare([self.verdict.fault_free, *runs])
+
+    def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
+        """Run the seeds and report their violations; one at a time, if overlapping runs collide."""
+        runs = self._run(seeds, self._timing)
+        may_collide = self.jobs > 1 and self.test.operator.real_time
+        if may_collide and any(_collided(run, self._runs[0]) for run in runs):
+            self.jobs = 1
+            self.verdict.notes.append("runs did not overlap: two instances of the operator collide")
+            runs = self._run(seeds, self._timing)
+        return [self._confirm_and_report(run) for run in runs]
 
     def reused(self) -> "Baseline":
         """Return a copy for a further search, whose verdict has no results yet."""
@@ -318,10 +352,16 @@ class Baseline:
             run for run, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
         ]
         real_time = self.test.operator.real_time
-        seeds = [run.seed for run in (self._runs[1:] if real_time else disagreeing[:1])]
-        runs = self._run_long(sorted({0, *seeds}))
-        reference = runs[0]
-        repeated = next((run for run in runs if self._racy_differences(run, reference, racy)), None)
+        # In real time any seed may show it next, but those that did are the likeliest.
+        suspects = [*disagreeing, *self._runs[2:]] if real_time else disagreeing[:1]
+        seeds = list(dict.fromkeys([0, *(run.seed for run in suspects)]))
+        runs: list[Record] = []
+        repeated = None
+        while not repeated and (batch := seeds[len(runs) : len(runs) + self.jobs]):
+            runs += self._run_long(batch)
+            reference = runs[0]
+            differing = (run for run in runs if self._racy_differences(run, reference, racy))
+            repeated = next(differing, None)
         record, expected = (repeated, reference) if repeated else (disagreeing[0], self._runs[1])
         differences = self._racy_differences(record, expected, racy)
         if not differences or not (repeated or real_time):

@@ -20,16 +20,20 @@ from kube_actors.operators.timing import extended
 from kube_actors.operators.verdict import Diagnosis
 from kube_actors.simulation import minimize
 
-_REPETITIONS = 3
+_REPETITIONS = 2
 Faults = tuple[InjectionPoint, ...]
 
 
 class Plan(NamedTuple):
-    """A run to make: its seed, its faults, and the command-line options that replay it."""
+    """A run to make: its seed, its faults, and the command-line options that replay it.
+
+    ``is_repetition`` says that such a run has failed before.
+    """
 
     seed: int
     faults: Faults
     replay: str
+    is_repetition: bool = False
 
 
 @frozen
@@ -84,7 +88,8 @@ class Attempt:
                 repeated = list(self.findings(rerun, candidate))
                 if self.test.operator.real_time:
                     reruns = candidates[: index + 1].count(candidate)
-                    repeated = self._with_recurrence(repeated, candidate, reruns)
+                    made = [record] if plan.is_repetition and candidate == faults else []
+                    repeated = self._with_recurrence(repeated, candidate, reruns, made)
                 unrepeated = (
                     finding for finding in safety if finding.invariant not in rerun.violations
                 )
@@ -111,13 +116,18 @@ class Attempt:
                 yield Diagnosis(invariant, injected, current, differences=tuple(differences))
 
     def _with_recurrence(
-        self, repeated: list[Diagnosis], faults: Faults, reruns: int
+        self, repeated: list[Diagnosis], faults: Faults, reruns: int, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Count how often each violation recurs. It showed in the last of the ``reruns`` so far."""
-        extra_runs = []
+        """Count how often each violation recurs. It showed in the last of the ``reruns`` so far.
+
+        ``made`` holds further repetitions that need not be run again.
+        """
+        extra_runs = list(made)
         if repeated and getattr(self.test.operator, "skips_idle", False):  # Such runs are cheap.
             seed = repeated[0].record.seed
-            extra_runs = [self._run(seed, faults) for _ in range(_REPETITIONS - reruns)]
+            extra_runs += [
+                self._run(seed, faults) for _ in range(_REPETITIONS - reruns - len(made))
+            ]
         counts = Counter(invariant for record in extra_runs for invariant in record.violations)
         return [
             evolve(finding, recurrence=(1 + counts[finding.invariant], reruns + len(extra_runs)))

@@ -9,7 +9,7 @@ from copy import copy
 from functools import lru_cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import anyio
 from attrs import evolve
@@ -36,8 +36,9 @@ from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.injector import Injector
 from kube_actors.operators.logs import split_log
 from kube_actors.operators.observer import Observer
-from kube_actors.operators.record import VOLUME_FILES, Key, Record, Remark, Timing, is_write, key_of
-from kube_actors.operators.runners import Output, Servers, Stage
+from kube_actors.operators.output import TimedOutput, redact
+from kube_actors.operators.record import VOLUME_FILES, Key, Record, Timing, is_write, key_of
+from kube_actors.operators.runners import Servers, Stage
 from kube_actors.operators.stand_ins import Script, StandIns, skeleton
 from kube_actors.operators.startup import describe_start_failure
 from kube_actors.operators.supervisor import Supervisor
@@ -157,39 +158,6 @@ def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
     ]
 
 
-def _redact(record: Record, secret: str, replacement: str) -> None:
-    """Replace a secret in a record's log, violations and remarks."""
-    record.log = record.log.replace(secret, replacement)
-    record.violations = {
-        name: evolve(violation, text=violation.text.replace(secret, replacement))
-        for name, violation in record.violations.items()
-    }
-    moments = []
-    for moment in record.moments:
-        if isinstance(moment.what, Remark):
-            text = moment.what.text.replace(secret, replacement)
-            moment = moment._replace(what=evolve(moment.what, text=text))
-        moments.append(moment)
-    record.moments = moments
-
-
-class _TimedOutput(Output):
-    """Captures the operator's output, and notes when each write came and where in the record."""
-
-    def __init__(self, record: Record) -> None:
-        super().__init__()
-        self._record = record
-        self.clock: Callable[[], float] = lambda: 0.0
-        self.writes: list[tuple[int, float, int]] = []
-
-    def write(self, data: Any) -> int:
-        offset = self.tell()
-        count = super().write(data)
-        if self.tell() > offset:
-            self.writes.append((offset, round(self.clock(), 4), len(self._record.moments)))
-        return count
-
-
 class OperatorRun(ClusterRun[Record]):
     """The state of one run; the arguments are those of ``run_once``."""
 
@@ -213,7 +181,7 @@ class OperatorRun(ClusterRun[Record]):
         self._mask = mask or Mask(test.ignore, given=test.given)
         self._schedule = schedule
         self.record = Record(seed, timing=self._timing)
-        self._output = _TimedOutput(self.record)
+        self._output = TimedOutput(self.record)
         self._pod: Pod | None = None
         self._fork_directory = ""
 
@@ -394,7 +362,7 @@ class OperatorRun(ClusterRun[Record]):
             is_new = key.partition(" ")[0] not in self._test.logged_keys
             if is_new and secret in record.log and "no-secret-logged" not in self._test.without:
                 record.violate("no-secret-logged", f"{key} is in its output")
-            _redact(record, secret, redactions[secret])
+            redact(record, secret, redactions[secret])
         return record
 
     async def _run_step(self, step: Step) -> None:

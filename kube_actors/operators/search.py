@@ -108,10 +108,10 @@ def search(
 
 
 def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
-    """Inject one fault as ``search`` does, with fault-free runs that are already made."""
+    """Repeat a fault that has failed, as ``search`` injects it, with existing fault-free runs."""
     if baseline.usable:
         runs = _Runs(baseline.test, baseline, sys.maxsize, lambda verdict, planned: None)
-        runs.make([Plan(0, (point,), f"--inject {point}")])
+        runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
     return baseline.verdict
 
 

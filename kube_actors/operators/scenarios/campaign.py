@@ -3,7 +3,7 @@
 import re
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from attrs import evolve
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
-from kube_actors.operators.checkpoints import SEED, Checkpoints
+from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.confirmation import Attempt, Plan
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
@@ -22,15 +22,18 @@ from kube_actors.operators.paths import ORACLE
 from kube_actors.operators.record import Record
 from kube_actors.operators.run import check_start, run_once
 from kube_actors.operators.scenarios.generation import MID_RECONCILE, OWN, Scenario, generate
+from kube_actors.operators.scenarios.grouping import add_finding, index_of_cause
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
 from kube_actors.operators.search import Progress, confirm, default_jobs, search
-from kube_actors.operators.verdict import Diagnosis, RunResult, Trigger, Verdict
+from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 from kube_actors.operators.vocabulary import suggestion
 from kube_actors.simulation import Lost, run_in_order
 
 TIME_S = 300.0
 _NAMES_MAX = 4
+_EARLY_RUNS = 6
+"""The runs with faults that a command makes before its fault-free schedules."""
 
 
 def list_scenarios(test: OperatorTest) -> list[Scenario]:
@@ -88,7 +91,8 @@ def search_scenarios(
         _name_own_scenario(verdict)
         progress(verdict, 0)
 
-    baseline = Baseline(test, jobs or default_jobs(test), run_cache, on_findings)
+    defers = with_faults and not (patterns or points) and _is_forked_command(test)
+    baseline = Baseline(test, jobs or default_jobs(test), run_cache, on_findings, defers=defers)
     test, verdict = baseline.test, baseline.verdict
     _name_own_scenario(verdict)
     if baseline.usable:
@@ -106,6 +110,10 @@ def search_scenarios(
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
+
+
+def _is_forked_command(test: OperatorTest) -> bool:
+    return test.operator.real_time and can_fork(test)
 
 
 def _name_own_scenario(verdict: Verdict) -> None:
@@ -161,6 +169,8 @@ class _Campaign:
         self._verdict = baseline.verdict
         self._limits = limits
         self._progress = progress
+        # Faults get the time that forks save, and scenarios keep about their rate.
+        self._extra_injections = 2 if _is_forked_command(test) else 0
         self._began_s = limits.clock()
         fault_free, mask = self._verdict.fault_free, self._verdict.mask
         self.checkpoints = Checkpoints(test, fault_free, mask, steps=[0])
@@ -182,7 +192,7 @@ class _Campaign:
         replayed = [evolve(finding, scenario=scenario.name) for finding in result.findings]
         tolerated = verdict.findings if self._test is not verdict.test else []
         verdict.findings = replayed + [
-            finding for finding in tolerated if _index_of_cause(replayed, finding) is None
+            finding for finding in tolerated if index_of_cause(replayed, finding) is None
         ]
         verdict.runs = result.runs
         verdict.broken = result.broken
@@ -194,13 +204,11 @@ class _Campaign:
     def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
         queue = ScenarioQueue(scenarios, self._cache.turn)
+        if not self._baselines[OWN].is_finished:
+            self._start_early(queue, len(scenarios))
         while (queue or self._injections) and not self._reached_limit():
-            batch = self._next_batch(queue)
-            jobs = min(self._jobs, len(batch))
-            with closing(run_in_order(self._run_task, batch, jobs=jobs)) as results:
-                for task, result in zip(batch, results, strict=True):
-                    if isinstance(result, Lost):
-                        raise InvalidTest(f"a run was lost: {result.reason}")
+            with closing(self._results(self._next_batch(queue))) as results:
+                for task, result in results:
                     self._add(queue, task, result, with_faults)
                     self._update_coverage(len(scenarios))
                     if self._reached_limit():
@@ -209,6 +217,49 @@ class _Campaign:
         remaining = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
         if remaining or self._verdict.runs < self._injections.total:
             self._verdict.notes.append(f"stopped early, by {self._reached_limit()}")
+
+    def _start_early(self, queue: ScenarioQueue, total: int) -> None:
+        """Try the likeliest points of the user's scenario, and only then finish its baseline.
+
+        A run that fails is judged after that, since it may show a race that takes no fault.
+        """
+        baseline, verdict, own = self._baselines[OWN], self._verdict, queue.pop()
+        self._add_reference(own, verdict.fault_free, verdict.mask)
+        conditions = self._references[OWN].mask, self._jobs
+        count = min(_EARLY_RUNS, self._limits.budget, len(self._injections))
+        batch = [self._injections.pop() for _ in range(0 if self._reached_limit() else count)]
+        failed = []
+        with closing(self._results(batch)) as results:
+            for task, result in results:
+                if isinstance(result, Record) and result.violations:
+                    failed.append((task, result))
+                else:
+                    self._add(queue, task, result, with_faults=True)
+                    self._update_coverage(total)
+                if self._reached_limit():
+                    break
+        verdict.notes = self._notes
+        baseline.finish()
+        _name_own_scenario(verdict)
+        self._jobs, self._prober.mask = baseline.jobs, verdict.mask
+        self._add(queue, own, self._run_task(own), with_faults=True)
+        self._update_coverage(total)
+        is_valid = conditions == (self._references[OWN].mask, self._jobs)
+        for task, record in failed:
+            if self._reached_limit() and count_new(verdict, self._limits.accepted):
+                break
+            self._add(queue, task, record if is_valid else self._run_task(task), with_faults=True)
+            self._update_coverage(total)
+
+    def _results(
+        self, batch: Sequence[Scenario | Injection]
+    ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
+        jobs = max(1, min(self._jobs, len(batch)))
+        with closing(run_in_order(self._run_task, batch, jobs=jobs)) as results:
+            for task, result in zip(batch, results, strict=True):
+                if isinstance(result, Lost):
+                    raise InvalidTest(f"a run was lost: {result.reason}")
+                yield task, result
 
     def _add(
         self,
@@ -258,7 +309,7 @@ class _Campaign:
         for _ in range(self._jobs * (1 if self._test.operator.real_time else 3)):
             if queue:
                 batch.append(queue.pop())
-            for _ in range(1 if queue.has_early else 2):
+            for _ in range((1 if queue.has_early else 2) + self._extra_injections):
                 if not self._injections.new:
                     break
                 batch.append(self._injections.pop())
@@ -293,15 +344,19 @@ class _Campaign:
             return
         self._passed[re.split("[:#]", scenario.name)[0]] += 1
         if probe.finding:
-            _add_finding(verdict.findings, evolve(probe.finding, scenario=scenario.name))
+            add_finding(verdict.findings, evolve(probe.finding, scenario=scenario.name))
         if probe.warning:
-            _add_finding(verdict.warnings, evolve(probe.warning, scenario=scenario.name))
+            add_finding(verdict.warnings, evolve(probe.warning, scenario=scenario.name))
         if with_faults and record and not failures(record):
-            test = variant(self._test, scenario.steps)
-            mask = evolve(probe.mask or verdict.mask, leaks=verdict.mask.leaks | record.leaks)
-            self._references[scenario.name] = _Reference(
-                test, record, mask.learn_volatile([record])
-            )
+            self._add_reference(scenario, record, probe.mask or verdict.mask)
+
+    def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
+        """Keep a scenario's fault-free run; the first time, queue its injection points too."""
+        test = variant(self._test, scenario.steps)
+        mask = evolve(mask, leaks=self._verdict.mask.leaks | record.leaks)
+        is_new = scenario.name not in self._references
+        self._references[scenario.name] = _Reference(test, record, mask.learn_volatile([record]))
+        if is_new:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.
             aliases = mask.names.aliases(record.objects) if test.operator.real_time else {}
@@ -324,7 +379,7 @@ class _Campaign:
         new_invariants = {
             finding.invariant
             for finding in findings
-            if _index_of_cause(verdict.findings, finding) is None
+            if index_of_cause(verdict.findings, finding) is None
         }
         known_baseline = self._baselines.get(name)
         if (
@@ -340,8 +395,12 @@ class _Campaign:
                 finding for finding in outcome.confirmed if finding.invariant in new_invariants
             ]
         elif new_invariants:
+            # In real time, a race that is already reported would take long runs to confirm again.
+            varying = verdict.mask.learned if self._test.operator.real_time else frozenset()
             baseline = (
-                known_baseline.reused() if known_baseline else Baseline(reference.test, self._jobs)
+                known_baseline.reused()
+                if known_baseline
+                else Baseline(reference.test, self._jobs, varying=varying)
             )
             if baseline.usable:
                 self._baselines[name] = baseline
@@ -359,14 +418,14 @@ class _Campaign:
             verdict.slow += confirmation.slow
             for warning in confirmation.warnings:
                 if warning.faults:
-                    _add_finding(verdict.warnings, evolve(warning, scenario=name))
+                    add_finding(verdict.warnings, evolve(warning, scenario=name))
         indexes = []
         for finding in findings:
             located = evolve(
                 finding, scenario=name, run=verdict.runs, replay=finding.replay or replay
             )
             located = evolve(located, reference=finding.reference or reference.record)
-            indexes.append(_add_finding(verdict.findings, located))
+            indexes.append(add_finding(verdict.findings, located))
         if any(finding.faults for finding in findings):
             verdict.broken += 1
         index = min(indexes, default=None)
@@ -377,7 +436,7 @@ class _Campaign:
         """Check for a path dependence that may be intended, and which a fault has shown again."""
         warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
-        return finding.invariant == ORACLE and _index_of_cause(warnings, located) is not None
+        return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None
 
     def _update_coverage(self, total: int) -> None:
         """Bring the verdict's coverage up to date, as the search may be interrupted at any time."""
@@ -423,40 +482,6 @@ def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
         return True
     end_step = point.step if point.fault == "time-travel" else point.step + point.span
     return end_step >= last
-
-
-def _index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
-    """Return the index of the finding with the same cause."""
-    for index, known in enumerate(findings):
-        if finding.invariant == known.invariant == ORACLE:
-            if _subject(known) == _subject(finding):
-                return index
-        elif known.explains(finding):
-            return index
-    return None
-
-
-def _subject(finding: Diagnosis) -> tuple[object, ...]:
-    """Return the key that groups path-dependence findings, whichever field was changed."""
-    if not finding.differences:
-        return (finding.cause.symptom,)
-    key, _, actual, expected = finding.differences[0]
-    return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
-
-
-def _add_finding(findings: list[Diagnosis], finding: Diagnosis) -> int:
-    """Add a finding, or list it under the one with the same cause; return the index."""
-    if (index := _index_of_cause(findings, finding)) is None:
-        findings.append(finding)
-        return len(findings) - 1
-    known = findings[index]
-    description = "; ".join((f"scenario {finding.scenario}", *finding.record.injected))
-    symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
-    trigger = Trigger(
-        finding.faults, description, finding.replay, symptom, finding.scenario, finding.cause
-    )
-    findings[index] = evolve(known, also=(*known.also, trigger))
-    return index
 
 
 def _abbreviate(names: Sequence[str]) -> str:

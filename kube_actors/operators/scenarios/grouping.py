@@ -1,0 +1,42 @@
+"""Groups the findings of different scenarios by their cause."""
+
+from collections.abc import Sequence
+
+from attrs import evolve
+
+from kube_actors.operators.paths import ORACLE
+from kube_actors.operators.verdict import Diagnosis, Trigger
+
+
+def index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
+    """Return the index of the finding with the same cause."""
+    for index, known in enumerate(findings):
+        if finding.invariant == known.invariant == ORACLE:
+            if _subject(known) == _subject(finding):
+                return index
+        elif known.explains(finding):
+            return index
+    return None
+
+
+def _subject(finding: Diagnosis) -> tuple[object, ...]:
+    """Return the key that groups path-dependence findings, whichever field was changed."""
+    if not finding.differences:
+        return (finding.cause.symptom,)
+    key, _, actual, expected = finding.differences[0]
+    return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
+
+
+def add_finding(findings: list[Diagnosis], finding: Diagnosis) -> int:
+    """Add a finding, or list it under the one with the same cause; return the index."""
+    if (index := index_of_cause(findings, finding)) is None:
+        findings.append(finding)
+        return len(findings) - 1
+    known = findings[index]
+    description = "; ".join((f"scenario {finding.scenario}", *finding.record.injected))
+    symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
+    trigger = Trigger(
+        finding.faults, description, finding.replay, symptom, finding.scenario, finding.cause
+    )
+    findings[index] = evolve(known, also=(*known.also, trigger))
+    return index
