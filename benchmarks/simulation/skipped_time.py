@@ -1,17 +1,20 @@
-"""Runs per minute of ``kube-actors test`` on a Go operator, with skipped time and without.
+"""Injection points per minute of ``kube-actors test`` on a command, and its first fault's time.
 
     python -m benchmarks.simulation.skipped_time [--against CHECKOUT] [-C DIRECTORY] [-- OPTION…]
 
-The OPTIONs are those of ``kube-actors test``, and should fix the runs, as ``--seeds 10`` does. They
-are run in DIRECTORY with ``--jobs 1``: first here, then in real time, in CHECKOUT if one is given.
-Without OPTIONs, the operator is a copy of kubectl that only watches. The time is that of the whole
-command, fault-free runs included. It exits with 1 if the two commands find different violations.
+The OPTIONs are those of ``kube-actors test``. It runs in DIRECTORY without its cache: first from
+this checkout, then from CHECKOUT, or else in real time. Build the operator beforehand, and pass
+``--build true``. Times are those of the whole command, with discovery and the fault-free runs.
+A point counts if its fault was injected, and its repetitions do not. Without OPTIONs, the operator
+is a copy of kubectl that only watches, and gets no fault.
 """
 
 import argparse
+import compileall
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -22,55 +25,104 @@ from benchmarks.harness.peers import find_program
 from benchmarks.harness.report import Row, median, publish
 
 ROOT = Path(__file__).parents[2]
+RATE = "injection points"
+COMMAND = """
+import pathlib, runpy, sys
+from kube_actors.operators.observer import Observer
+
+marker, remark = pathlib.Path(sys.argv.pop(1)), Observer.remark
+
+def mark_first_fault(observer, who, text):
+    if who == "fault" and not marker.exists():
+        marker.touch()
+    remark(observer, who, text)
+
+Observer.remark = mark_first_fault
+runpy.run_module("kube_actors", run_name="__main__")
+"""
+"""``kube-actors``, which creates a file at its first fault. The file's time is not skipped."""
 
 
-def timed(checkout: Path, directory: Path, options: list[str]) -> tuple[float, set[str]]:
-    """Return the seconds that a search takes, and the invariants of its findings."""
+def measure(checkout: Path, directory: Path, options: list[str], cut_s: float | None) -> list[Row]:
+    """Run the command once, and interrupt it after ``cut_s``. Its output goes to stderr."""
     environment = os.environ | {"PYTHONPATH": str(checkout.resolve()), "KUBE_ACTORS_NO_CACHE": "1"}
-    command = [sys.executable, "-P", "-m", "kube_actors", "test", "--jobs", "1", *options]
-    began_s = time.perf_counter()
-    done = subprocess.run(
-        command, cwd=directory, env=environment, capture_output=True, text=True, check=False
-    )
-    took_s = time.perf_counter() - began_s
-    if done.returncode > 1 or not done.stdout:
-        sys.exit(done.stderr)
-    print(done.stdout, file=sys.stderr)
-    return took_s, set(re.findall(r"(?m)^ ?\d+\. ([\w-]+):", done.stdout))
+    with tempfile.TemporaryDirectory() as temporary:
+        marker = Path(temporary, "fault")
+        command = [sys.executable, "-P", "-c", COMMAND, str(marker), "test", *options]
+        began_s = time.time()
+        with subprocess.Popen(
+            command, cwd=directory, env=environment, stdout=subprocess.PIPE, text=True
+        ) as process:
+            try:
+                output = process.communicate(timeout=cut_s)[0]
+                took_s = time.time() - began_s
+            except subprocess.TimeoutExpired:
+                took_s = time.time() - began_s
+                process.send_signal(signal.SIGINT)
+                output = process.communicate()[0]
+        first_s = marker.stat().st_mtime - began_s if marker.exists() else None
+    print(output, file=sys.stderr)
+    if process.returncode not in (0, 1, 130) or not output:
+        sys.exit(f"the command of {checkout} failed with exit code {process.returncode}")
+    rows = [Row("whole command", took_s, "s")]
+    if first_s is not None:
+        rows.append(Row("first fault", first_s, "s"))
+    for what, pattern in ((RATE, r"injected: ([\d,]+)"), ("scenarios", r"scenarios: (\d+)")):
+        if count := re.search(f"(?m)^{pattern}", output):
+            rows.append(Row(what, int(count[1].replace(",", "")) * 60 / took_s, "per minute"))
+    if findings := re.findall(r"(?m)^ ?\d+\. ([\w-]+):", output):
+        rows += [Row(name, findings.count(name), "findings") for name in sorted(set(findings))]
+    return rows
+
+
+def medians(side: str, rounds: list[list[Row]]) -> dict[str, Row]:
+    """Return each figure's median. A round without it counts as 0, or as never for a time."""
+    units = {row.what: row.unit for rows in rounds for row in rows}
+    values = [{row.what: row.value for row in rows} for rows in rounds]
+    result = {}
+    for what, unit in units.items():
+        missing = float("inf") if unit == "s" else 0.0
+        value = median([figures.get(what, missing) for figures in values])
+        if value != missing:
+            result[what] = Row(f"{side}: {what}", value, unit)
+    return result
 
 
 def watcher(directory: str) -> list[str]:
     """Return the options for an operator that does nothing."""
     program = shutil.copy(find_program("kubectl") or "kubectl", f"{directory}/watcher")
     line = f"{program} get --raw '/api/v1/pods?watch=1'"
-    return ["--operator", line, "--seeds", "0", "--schedules", "1"]
+    return ["--operator", line, "--jobs", "1", "--seeds", "0", "--schedules", "1"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--against", type=Path, help="root of a checkout that runs in real time")
+    parser.add_argument("--against", type=Path, help="a directory with another kube_actors")
     parser.add_argument("-C", dest="directory", type=Path, default=Path())
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--cut", type=float, metavar="SECONDS", help="interrupt a longer command")
     parser.add_argument("--smoke", action="store_true", help="one round")
     parser.add_argument("--json", action="store_true")
     parser.add_argument("options", nargs="*")
     given = parser.parse_args()
-    times = []
+    if given.against:
+        if not (given.against / "kube_actors").is_dir():
+            parser.error(f"--against: {given.against} has no directory kube_actors")
+        for checkout in (ROOT, given.against):
+            compileall.compile_dir(checkout / "kube_actors", quiet=2)
+    ours, theirs = [], []
     with tempfile.TemporaryDirectory() as temporary:
         options = given.options or watcher(temporary)
         slow = options if given.against else ["--no-skip-idle", *options]
         for _ in range(1 if given.smoke else given.rounds):
-            skipped_s, found = timed(ROOT, given.directory, options)
-            real_s, expected = timed(given.against or ROOT, given.directory, slow)
-            if found != expected:
-                sys.exit(f"skipped time found {sorted(found)}, real time {sorted(expected)}")
-            times.append((skipped_s, real_s, real_s / skipped_s))
-    figures = ("skipped time", "s"), ("real time", "s"), ("runs per minute", "times")
-    rows = [
-        Row(what, median(list(values)), unit)
-        for (what, unit), values in zip(figures, zip(*times, strict=True), strict=True)
-    ]
-    publish("simulation_skipped_time", f"median of {len(times)}", rows, as_json=given.json)
+            ours.append(measure(ROOT, given.directory, options, given.cut))
+            theirs.append(measure(given.against or ROOT, given.directory, slow, given.cut))
+    here, other = medians("here", ours), medians("other" if given.against else "real time", theirs)
+    rows = [*here.values(), *other.values()]
+    if RATE in here and RATE in other:
+        rows.append(Row(f"{RATE} per minute", here[RATE].value / other[RATE].value, "times"))
+    workload = f"median of {len(ours)}; a side without {RATE} finished no run with a fault"
+    publish("simulation_skipped_time", workload, rows, as_json=given.json)
 
 
 if __name__ == "__main__":

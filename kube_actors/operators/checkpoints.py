@@ -8,6 +8,7 @@ such as an operator that does not repeat itself, the run is made from an earlier
 A command cannot be replayed, so its runs share only the cluster with the test's set-up applied.
 """
 
+import gc
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack
@@ -19,7 +20,7 @@ import anyio
 from kube_actors.host import is_skipping, skipped_time
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest
-from kube_actors.operators.injection_points import InjectionPoint
+from kube_actors.operators.injection_points import FAULTS, InjectionPoint
 from kube_actors.operators.record import NOISE, Record, Remark, State, Timing
 from kube_actors.operators.run import OperatorRun, Variant, run_once
 from kube_actors.operators.runners import NO_NAMESPACES, Command, ForkableLoop, Program
@@ -30,7 +31,10 @@ SEED = 0
 _RUNS_MIN = 2
 """A checkpoint costs about as much as it saves one run."""
 _CHECKPOINTS_MAX = 8
-_QUIET_S, _SETTLE_MAX_S = 0.5, 5.0
+_REACTION_S, _SETTLE_S = 0.3, 10.0
+"""After the set-up: when forks begin, and from when a change of an object ends them."""
+_STRIDE_S = 1.0
+"""An idle Go controller has several timers a second. Runs from boot, which confirm, hit each."""
 
 
 class Checkpoints(runner.Forks[Record]):
@@ -97,10 +101,15 @@ class _CommandRun(OperatorRun):
         super().__init__(test, SEED, (), fault_free, mask)
         self._loop = ForkableLoop()
         self._skipping = ExitStack()
+        self._settled: State | None = None
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         self._directory = mkdtemp()  # ``Forks`` removes it.
         anyio.run(main, backend_options={"loop_factory": lambda: self._loop})
+
+    async def set_up(self) -> None:
+        await super().set_up()
+        self._waiter.stride_s = _STRIDE_S
 
     def suspend(self) -> bool:
         self._skipping.close()
@@ -110,24 +119,30 @@ class _CommandRun(OperatorRun):
         """Let the controllers react to the set-up, then serve forks until an object changes."""
         assert self._server
         observer = self._observer
-        with anyio.move_on_after(_SETTLE_MAX_S):
-            while True:
-                ready = self._lasting_objects()
-                await anyio.sleep(_QUIET_S)
-                if ready == self._lasting_objects():
-                    break
-
-        def is_forkable() -> bool:
-            has_only_listener = self._loop.descriptor_count <= 1
-            return has_only_listener and runner.can_fork() and ready == self._lasting_objects()
-
+        self._loop.call_later(_SETTLE_S, self._note_settled)
+        await anyio.sleep(_REACTION_S)
+        for fault, _ in FAULTS.values():
+            str(fault)  # This imports and generates code, which every fork would do again.
+        gc.freeze()  # A collection in a fork would copy every page.
         ready_s = observer.elapsed_s
-        self._adopt(await self._server.idle(0, is_forkable))
+        self._adopt(await self._server.idle(0, self._await_forkable))
         self._loop.continue_in_fork()
         observer.set_elapsed(ready_s)
         self._skipping.enter_context(skipped_time(observer.note))
         if not self.resume():
             self._server.exit()
+
+    def _note_settled(self) -> None:
+        self._settled = self._lasting_objects()
+
+    async def _await_forkable(self) -> bool:
+        """Check that a fork would lose no thread or socket, and start as a run from boot does."""
+        with anyio.move_on_after(_SETTLE_S / 5):
+            while not runner.can_fork():
+                await anyio.sleep(_REACTION_S)
+        has_only_listener = self._loop.descriptor_count <= 1
+        is_unchanged = self._settled in (None, self._lasting_objects())
+        return has_only_listener and is_unchanged and runner.can_fork()
 
     def _lasting_objects(self) -> State:
         """Return the objects that no heartbeat changes."""

@@ -53,6 +53,7 @@ class Observer:
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
         last_activity_s: The time of the last activity, from which the quiet period is counted.
+        last_work_s: The time of the last entry that is not about ``NOISE``, even a repeated one.
     """
 
     def __init__(self, test: OperatorTest, record: Record) -> None:
@@ -71,6 +72,8 @@ class Observer:
         self._began_s = self._window_start_s = self.last_activity_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
         self._outside: dict[str, dict[str, str]] = {}
+        self._next_moment: anyio.Event | None = None
+        self.last_work_s = self._began_s
         self._next_changes: dict[tuple[str, ...], anyio.Event] = {}
         self._request_counts: Counter[str] = Counter()
         self._seen_requests: set[tuple[int, str]] = set()
@@ -89,8 +92,13 @@ class Observer:
         self._began_s = self._clock() - elapsed_s
 
     def next_change(self, *resources: str) -> anyio.Event:
-        """Return an event for the next change of ``resources``, or by default any but ``NOISE``."""
+        """Return an event for the next change of an object of ``resources``."""
         return self._next_changes.setdefault(resources, anyio.Event())
+
+    def next_moment(self) -> anyio.Event:
+        """Return an event for the next entry of the record."""
+        self._next_moment = self._next_moment or anyio.Event()
+        return self._next_moment
 
     def violate(self, invariant: str, text: str) -> None:
         """Record a violation, and end the scenario unless it is only a warning.
@@ -192,7 +200,7 @@ class Observer:
             return
         key = self._record.revisions[str(kv.mod_revision)] = Key(*parts)
         for resources in list(self._next_changes):
-            if key.resource in resources or not (resources or key.resource in NOISE):
+            if key.resource in resources:
                 self._next_changes.pop(resources).set()
         before = self.state.pop(key, None)
         self.objects.pop(key, None)
@@ -221,5 +229,10 @@ class Observer:
     def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
         now_s = anyio.current_time()
         self._record.moments.append(Moment(round(now_s - self._began_s, 4), self.step, event))
+        if self._next_moment:
+            self._next_moment.set()
+            self._next_moment = None
+        if not (isinstance(event, Traced) and event.resource in NOISE):
+            self.last_work_s = now_s
         if is_activity:
             self.last_activity_s = now_s

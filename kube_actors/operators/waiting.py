@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 import anyio
 
+from kube_actors.host import coarse_jumps
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.locks import lock_duration_s
@@ -44,6 +45,8 @@ class Waiter:
         self._pending = PendingWork(timing, self._pace, mask, self._lease_duration)
         self._moments_seen = 0
         self.awaits_polls = True
+        self.stride_s = 0.0
+        """The shortest jump while a silent operator awaits a lease, a retry or the deadline."""
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for ``seconds`` on the operator's clock, which may be slower than the cluster's."""
@@ -66,13 +69,15 @@ class Waiter:
             if violation is None or anyio.current_time() >= deadline_s:
                 return violation
             if self._skips_idle:
-                with anyio.move_on_after(min(_RECHECK_S, deadline_s - anyio.current_time())):
-                    await self._observer.next_change().wait()
+                changes = self._observer.changes
+                recheck_s = min(anyio.current_time() + _RECHECK_S, deadline_s)
+                while self._observer.changes == changes and anyio.current_time() < recheck_s:
+                    await self._doze()
 
     async def retries(self) -> None:
         """Wait until the operator has retried requests that a fault failed; a retry may do harm."""
         while self._update_pending().awaits_retry(self._observer.elapsed_s):
-            await self.sleep(self._test.quiet_s)
+            await (self._doze() if self._skips_idle else self.sleep(self._test.quiet_s))
 
     async def linger(self) -> None:
         """Wait until the operator has changed nothing for ``linger_s``, or ``settle_s`` passes."""
@@ -103,9 +108,8 @@ class Waiter:
         check_interval_s = quiet_s / 4
         awaits_lease = False
         while (now_s := anyio.current_time()) < observer.last_activity_s + quiet_s:
-            await anyio.sleep(
-                2 * quiet_s if awaits_lease and self._skips_idle else check_interval_s
-            )
+            dozes = awaits_lease and self._skips_idle
+            await (self._doze() if dozes else anyio.sleep(check_interval_s))
             slept_s = anyio.current_time() - now_s
             awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
             if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):
@@ -113,7 +117,7 @@ class Waiter:
                 final_deadline_s += slept_s
                 settle_deadline_s += slept_s
             # On an overloaded machine, it may be the cluster that has had no CPU time.
-            elif supervisor.is_busy or slept_s > 2 * check_interval_s:
+            elif dozes or supervisor.is_busy or slept_s > 2 * check_interval_s:
                 observer.last_activity_s = anyio.current_time()
                 settle_deadline_s += slept_s
             if now_s > final_deadline_s and not supervisor.has_reached_api:
@@ -126,6 +130,16 @@ class Waiter:
                         f"there is no end of changes; its last write: {last_write}"
                     )
                 break
+
+    async def _doze(self) -> None:
+        """Wait on skipped time until anything is recorded, for at most two quiet periods."""
+        observer, quiet_s = self._observer, self._test.quiet_s
+        is_silent = anyio.current_time() >= observer.last_work_s + quiet_s
+        with (
+            coarse_jumps(self.stride_s if is_silent else 0),
+            anyio.move_on_after(2 * quiet_s if is_silent else quiet_s),
+        ):
+            await observer.next_moment().wait()
 
     def _may_keep_retrying(self) -> bool:
         step = self._observer.step

@@ -9,6 +9,7 @@ clock. It needs Linux on x86-64, and no root.
 from kube_actors.host.skipping.session import (
     Status,
     adjust_clock,
+    coarse_jumps,
     is_skipping,
     links_changed,
     real_time_only,
@@ -23,6 +24,7 @@ __all__ = [
     "Status",
     "adjust_clock",
     "can_shift_now",
+    "coarse_jumps",
     "is_skipping",
     "links_changed",
     "real_time_only",

@@ -199,6 +199,16 @@ def real_time_only(reason: str = "") -> Iterator[None]:
         _tell("hold", reason, -1)
 
 
+@contextmanager
+def coarse_jumps(stride_s: float) -> Iterator[None]:
+    """Jump by at least ``stride_s`` inside the block, so a wait may end that much too late."""
+    _tell("stride", stride_s)
+    try:
+        yield
+    finally:
+        _tell("stride", 0)
+
+
 def links_changed(*, is_cut: bool | None = None) -> None:
     """Say that packets have another fate from now and, if known, whether a link drops them all."""
     _tell("links", is_cut)

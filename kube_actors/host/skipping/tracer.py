@@ -45,7 +45,7 @@ class Tracer:
     def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
         self._tree = Tree(root, self._clock)
-        self._jumps = 0
+        self._jumps = self._stride_ns = 0
         self._holds: Counter[str] = Counter()
         self._held_ns: Counter[str] = Counter()
         self._working: list[Thread] = []
@@ -165,7 +165,8 @@ class Tracer:
         if not self._all_still_sleep():
             return WORKS
         reached = [due for due in (exact_ns, *(wait.due_ns for wait in waits)) if due <= limit_ns]
-        if (step_ns := max(reached) - self._clock.now()) > 0:
+        now_ns = self._clock.now()
+        if (step_ns := max(*reached, min(now_ns + self._stride_ns, exact_ns)) - now_ns) > 0:
             self._clock.skipped_ns += step_ns
             self._jumps += 1
             tree.file_times.jumped(self._clock.skipped_ns)
@@ -203,6 +204,8 @@ class Tracer:
         tree = self._tree
         if request == "hold":
             self._holds += Counter({arguments[0]: arguments[1]})
+        elif request == "stride":
+            self._stride_ns = int(arguments[0] * SECOND)
         elif request == "links":
             now_ns = self._clock.now()
             tree.descriptors.links_changed(tree.processes.values(), now_ns, is_cut=arguments[0])

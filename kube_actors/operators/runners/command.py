@@ -154,9 +154,12 @@ class _Process:
 
 def _is_runnable(pid: int) -> bool:
     try:
-        threads = Path(f"/proc/{pid}/task").iterdir()
-        states = ((thread / "stat").read_text().rpartition(") ")[2][0] for thread in threads)
-        return any(state in "RDt" for state in states)  # Running, or awaiting a disk or the tracer.
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as stat:
+                # It is running, or awaits a disk or the tracer.
+                if stat.read(128).rpartition(b") ")[2][:1] in b"RDt":
+                    return True
     except OSError:
         # It has just exited, which wakes the process that waited for it.
         return True
+    return False

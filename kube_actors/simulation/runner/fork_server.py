@@ -10,7 +10,7 @@ import shutil
 import signal
 import socket
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn
@@ -58,7 +58,7 @@ class ForkServer:
             pass
         return _receive(client)
 
-    async def idle(self, point: int, is_forkable: Callable[[], bool]) -> Any:
+    async def idle(self, point: int, is_forkable: Callable[[], Awaitable[bool]]) -> Any:
         """Serve the last ``point`` while the event loop runs, since real time cannot be paused.
 
         Returns only in children, with their requests. It exits once it is no longer forkable.
@@ -66,7 +66,7 @@ class ForkServer:
         control = self._controls.pop(point)
         while True:
             await anyio.wait_readable(control)
-            if not is_forkable():
+            if not await is_forkable():
                 self.exit()
             if client := self._fork_for_client(control):
                 return _receive(client)
