@@ -138,7 +138,7 @@ class _CommandRun(OperatorRun):
     async def _await_forkable(self) -> bool:
         """Check that a fork would lose no thread or socket, and start as a run from boot does."""
         with anyio.move_on_after(_SETTLE_S / 5):
-            while not runner.can_fork():
+            while not runner.can_fork():  # noqa: ASYNC110 - no event tells of an idle thread
                 await anyio.sleep(_REACTION_S)
         has_only_listener = self._loop.descriptor_count <= 1
         is_unchanged = self._settled in (None, self._lasting_objects())

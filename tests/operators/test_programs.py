@@ -20,6 +20,7 @@ import pytest
 from lightkube.resources.core_v1 import Namespace
 
 from kube_actors.operators import InvalidTest, OperatorTest, Program, run_once
+from kube_actors.simulation.guest import epoch_of
 from tests.operators.corpus import FOLDER
 
 
@@ -111,3 +112,8 @@ def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -
         for seeds in ("7", "37")
     }
     assert len(digests) == 1
+
+
+def test_seeds_start_at_different_times_of_the_same_hour() -> None:
+    starts_s = {epoch_of(seed) for seed in range(1000)}
+    assert (len(starts_s), len({start_s // 3600 for start_s in starts_s})) == (1000, 1)

@@ -106,6 +106,15 @@ def test_nothing_is_skipped_inside_real_time_only():
     assert (lines, status.jumps) == (["0"], 1)
 
 
+def test_waits_end_late_only_inside_coarse_jumps():
+    _, status = skipped("""
+        with skipping.coarse_jumps(100_000):
+            time.sleep(1000)
+        time.sleep(1000)
+    """)
+    assert 100_000 < status.skipped_s < 102_000
+
+
 def test_the_end_kills_only_what_began_inside_and_restores_the_clock():
     before = """
         import atexit

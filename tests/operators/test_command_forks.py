@@ -1,0 +1,43 @@
+"""The runs of a command are forked from a cluster that is ready."""
+
+import pytest
+from anyio._backends import _asyncio
+
+from kube_actors.operators import (
+    Command,
+    InjectionPoint,
+    OperatorTest,
+    checkpoints,
+    read_deployment,
+    run_once,
+)
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.record import Timing
+from tests.operators.deployment.test_pod import EXPECTED, as_process
+from tests.operators.widgets import manifests, widget
+
+
+def test_command_on_the_machines_network_is_not_forked() -> None:
+    assert not checkpoints.can_fork(OperatorTest(Command("true")))
+
+
+@pytest.mark.system
+def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    deployment = read_deployment(manifests(), namespace="ops")
+    test = OperatorTest(
+        as_process(), deployment=deployment, steps=[widget(size=3)], expect=EXPECTED
+    )
+    fault_free = run_once(test, 0, timing=Timing(60, linger_s=0, learned=True))
+    if not (checkpoints.can_fork(test) and hasattr(_asyncio, "WorkerThreadPool")):
+        pytest.skip("forks need skipped time, no other threads, and anyio 4.17")
+    monkeypatch.setattr(checkpoints, "_SETTLE_S", 600)
+    monkeypatch.delattr(checkpoints, "run_once")
+    mask, crash = Mask(given=test.given), InjectionPoint("kill:operator", 1)
+    with checkpoints.Checkpoints(test, fault_free, mask, [0]) as forks:
+        runs = [forks.run(test, 0, faults, fault_free, mask) for faults in ([crash], [])]
+    assert [(run.violations, run.happened) for run in runs] == [({}, {0}), ({}, set())]
+    node = next(key for key in fault_free.end if key.resource == "nodes")
+    booted, first, second = (run.end[node]["metadata"]["uid"] for run in (fault_free, *runs))
+    assert booted != first == second
