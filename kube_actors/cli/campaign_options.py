@@ -1,5 +1,6 @@
 """The options and the closing output that ``sim``, ``chaos run``, ``test`` and ``lab`` share."""
 
+import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -62,6 +63,7 @@ class CampaignOptions:
         self.seeds_given = chosen is not None
         self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
         self._began_s = time.monotonic()
+        self.deadline_s = self._began_s + (self.time_s or math.inf)
         self.result: dict[str, Any] | None = None
         self.interrupted = self._is_finished = False
 

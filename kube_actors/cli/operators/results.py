@@ -2,7 +2,6 @@
 
 import math
 import shlex
-import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -27,14 +26,13 @@ class SearchOutput:
     ``verdict`` holds the result so far, so that it can be printed even after an interrupt.
     """
 
-    def __init__(self, context: click.Context) -> None:
+    def __init__(self, context: click.Context, deadline_s: float = math.inf) -> None:
         self.verdict: Verdict | None = None
         self.is_complete = False
         self._context, self._options = context, dict(context.params)
         self._bar: ProgressBar | None = None
         # With an example, the limit counts from the end of the build, and bounds the planned runs.
-        limit_s = None if self._options["example"] else self._options["time"]
-        self._deadline_s = time.monotonic() + (limit_s or math.inf)
+        self._deadline_s = math.inf if self._options["example"] else deadline_s
         self._announced = 0
         show_progress("running without faults", err=True)
 

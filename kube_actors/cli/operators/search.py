@@ -161,7 +161,7 @@ def test(
         invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
         echo(*faults, *invariants)
         return
-    pace, shown = said.pop("pace"), SearchOutput(click.get_current_context())
+    pace, shown = said.pop("pace"), SearchOutput(click.get_current_context(), campaign.deadline_s)
     said |= {"faults": campaign.faults, "jobs": campaign.jobs}
     if (operator is None) == (python is None) or (python and pace != 1):
         raise click.UsageError(
