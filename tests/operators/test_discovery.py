@@ -15,8 +15,15 @@ from click.testing import CliRunner
 from kube_actors.cli import operators as commands
 from kube_actors.debug import Traced
 from kube_actors.operators.deployment import render
-from kube_actors.operators.discovery import NotDiscovered, discover
-from kube_actors.operators.discovery.observation import Grade, assess
+from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
+from kube_actors.operators.discovery.observation import (
+    Grade,
+    Observation,
+    Watch,
+    assess,
+    served_kinds,
+)
+from kube_actors.operators.discovery.repairs import repair_input
 from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.record import Change, Key, Moment, Record
 from tests.operators.scripts import ORDER, PRELUDE, manifests
@@ -306,7 +313,7 @@ def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
     files = {"examples/simple.yaml": json.dumps(widget(size="large"))}
     code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=[token])
     assert "(examples/simple.yaml): the API rejects it" in output
-    assert "(examples/widget.yaml) with secret/login: real work" in output
+    assert "(examples/simple.yaml) with secret/login: real work" in output
     assert (code, Path("builds").read_text()) == (0, "\n")
     assert "SHOP_REGION=sample" in run("--dry-run")[1]
 
@@ -318,10 +325,41 @@ while "shop.io/copy" not in str(api(MAPS)):
     time.sleep(20)
 api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
 """
-    readme = "Run `kubectl annotate cm a shop.io/copy=always`."
-    files = {"main.py": PRELUDE + text, "README.md": readme, "crds/widget.yaml": ""}
+    readme = "Run `kubectl annotate cm a 'shop.io/copy=at once'`."
+    files = {"controller.py": PRELUDE + text, "README.md": readme, "crds/widget.yaml": ""}
     code, output = tried("exit(3)", files)
-    assert (code, "--python main.py" in output, '"always"' in output) == (0, True, True), output
+    assert (code, "--python controller.py" in output, '"at once"' in output) == (0, True, True), (
+        output
+    )
+
+
+def test_the_entry_points_of_other_images_are_not_candidates() -> None:
+    image = "FROM a\nCOPY main.py /\nCMD python /main.py"
+    files = {"Dockerfile": image, "main.py": "import kubernetes"}
+    folders = ("agent", "shop_operator")
+    repository({f"{folder}/{name}": text for folder in folders for name, text in files.items()})
+    assert {each.program[0].value for each in Candidates({}).ranked(print)} == {
+        "shop_operator/main.py"
+    }
+
+
+def test_fields_that_the_api_rejects_are_mended_from_the_schema() -> None:
+    repository({"examples/widget.yaml": json.dumps(widget(size="large", old=1))})
+    inputs = Candidates({}).inputs
+    seen = Observation(served_kinds(render(CRD)), [], "default")
+    rejection = Reaction(Grade.REJECTED, "spec.size: Invalid value; .spec.old: unknown", Record(0))
+    mended = repair_input(inputs.custom(seen)[0], rejection, seen, inputs)
+    assert mended
+    assert mended.main["spec"] == {"size": 2}
+
+
+def test_a_controller_of_pods_gets_a_rollout_and_old_objects() -> None:
+    repository({"examples/app.yaml": json.dumps(manifests({})[0])})
+    seen = Observation(served_kinds([]), [Watch("", "pods", "shop")], "default", polls=True)
+    first, *_, last = Candidates({}).inputs.built_in(seen)
+    (rollout,) = first.update
+    assert rollout["spec"]["template"] != first.main["spec"]["template"]
+    assert (rollout["metadata"]["namespace"], last.wait_s) == ("shop", 1200)
 
 
 @pytest.mark.system

@@ -21,7 +21,8 @@ from kube_actors.operators.discovery.observation import Observation, Served, Wat
 from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary
 from kube_actors.operators.discovery.samples import DOCS, Sample, find_samples
 
-_OTHER_KINDS_MAX, _MARKERS_MAX, _IN_A_ROW = 3, 4, 2
+_OTHER_KINDS_MAX, _MARKERS_MAX, _IN_A_ROW = 3, 6, 2
+_AGE_S = 1200
 _NODE = "node-1"
 _SECONDARY = re.compile(r"Backup|Restore|Snapshot|Schedule|Autoscaler|Config(uration)?$")
 _UNSUITABLE = re.compile(r"invalid|bad|broken|fail|assert|patch|template")
@@ -31,6 +32,9 @@ _COMMON_KEY = re.compile(
 _NEGATIVE = re.compile("ignore|skip|exclude|disable|pause|finalizer|last-|hash|status|version")
 _KEY = r"[a-z][a-z\d.-]*/[a-zA-Z][\w.-]*"
 _SETTING = re.compile(rf"""(?<![\w./-])({_KEY})["']?(?:: +|=)(?:"(.*?)"|'(.*?)'|([\w.,*/-]+))""")
+_COMMAND = re.compile(
+    rf"""kubectl .*(?:annotate|label) .*?(["']?)({_KEY})=(".*?"|'.*?'|.+?)\1(?:[\s`]|$)"""
+)
 _CONSTANT = re.compile(rf"""(?i)(?:annotation|label)[^"'\n]*["']({_KEY})["']""")
 
 
@@ -43,12 +47,14 @@ class Input:
         objects: All of them, in the order in which they are applied.
         sample: Their origin, whose path is empty if they are made up.
         supplied: The names of those that were added because the operator missed them.
+        wait_s: The age that they must reach, as for a janitor with a grace period.
     """
 
     main: Object
     objects: Sequence[Object]
     sample: Sample
     supplied: Sequence[str] = ()
+    wait_s: int = 0
 
     @property
     def is_made_up(self) -> bool:
@@ -57,20 +63,32 @@ class Input:
 
     @property
     def update(self) -> list[Object]:
-        """A second step for built-in kinds, which changes the ConfigMaps and Secrets."""
-        return [
+        """A second step for built-in kinds: new data in ConfigMaps and Secrets, or a rollout."""
+        objects = () if has_custom_group(self.main) or self.wait_s else self.objects
+        changed = [
             obj | {"data": obj["data"] | {"added": "Mg=="}}
-            for obj in (() if has_custom_group(self.main) else self.objects)
+            for obj in objects
             if obj["kind"] in ("ConfigMap", "Secret")
             and isinstance(obj.get("data"), dict)
             and not obj.get("immutable")
         ]
+        for obj in objects:
+            if not changed and obj["kind"] in ("Deployment", "StatefulSet", "DaemonSet"):
+                with suppress(KeyError, TypeError):
+                    template = obj["spec"]["template"]
+                    annotations = (template["metadata"].get("annotations") or {}) | {"added": "2"}
+                    template = with_metadata(template, annotations=annotations)
+                    changed = [obj | {"spec": obj["spec"] | {"template": template}}]
+        return changed
 
     def __str__(self) -> str:
         origin = "made up" if self.is_made_up else self.sample.path.as_posix()
         if self.is_made_up:
             origin = ", ".join([origin, *dict.fromkeys(_keys(self.main))])
-        text = f"{self.main['kind']} ({origin})"
+        others = len(self.objects) - len(self.supplied) - 1
+        text = f"{self.main['kind']}{f' and {others} more' * bool(others)} ({origin})"
+        if self.wait_s:
+            text += f" after {self.wait_s} s"
         return f"{text} with {', '.join(self.supplied)}" if self.supplied else text
 
 
@@ -88,7 +106,9 @@ def input_options(chosen: Input, ranked: Sequence[Input]) -> Iterator[Choice]:
     if not has_custom_group(chosen.main):
         yield Choice("step", value, reason)
         if chosen.update:
-            yield Choice("step", inline(chosen.update), "a change of its data")
+            yield Choice("step", inline(chosen.update), "a change of that")
+        if chosen.wait_s:
+            yield Choice("step", f"wait {chosen.wait_s}s", "it acts only on older objects")
         return
     others: dict[str, str] = {}
     for other in ranked:
@@ -137,7 +157,9 @@ class Inputs:
         """
         kinds = [kind for kind in seen.kinds if not kind.definition and seen.watches_of(kind)]
         kinds = [kind for kind in kinds if kind.kind != "CustomResourceDefinition"]
-        simple = [kind for name in made_up.KINDS for kind in kinds if kind.kind == name]
+        watched = {kind.kind: kind.api_version for kind in kinds}
+        if "Pod" in watched:
+            kinds += [kind for kind in seen.kinds if kind.kind in made_up.WORKLOADS[:3]]
         marked, plain = [], []
         for sample in self._of_kinds(kinds):
             own = [obj for obj in sample.objects if any(obj["kind"] == k.kind for k in kinds)]
@@ -149,17 +171,18 @@ class Inputs:
             elif is_auxiliary(sample.path) and not _installs(sample):
                 plain.append(fitted(own[0], sample.objects, sample, seen))
 
-        def made(markers: Sequence[dict[str, str]]) -> Iterator[Input]:
-            for marker in markers:
-                labels = {k: v for k, v in marker.items() if re.fullmatch(r"\w([\w.-]*\w)?", v)}
-                for kind in simple:
-                    metadata = {"annotations": marker, "labels": labels} if marker else {}
-                    obj = made_up.minimal(kind.api_version, kind.kind, metadata)
-                    yield fitted(obj, [obj], Sample(Path(), []), seen)
+        def made(markers: Sequence[dict[str, str]]) -> list[Input]:
+            return [each for marker in markers for each in _made_up(watched, marker, seen)]
 
         marked, plain = (_varied(sorted(each, key=self._rank)) for each in (marked, plain))
-        first = [*marked[:6], *made(self._markers[:1]), *plain[:2], *made([{}])]
-        return [*first, *made(self._markers[1:]), *marked[6:], *plain[2:]]
+        single = made(self._markers)
+        together = {key: text for marker in self._markers for key, text in marker.items()}
+        first = [*marked[:4], *single[:1], *plain[:2], *made([{}]), *single[1:], *made([together])]
+        if seen.polls and first:
+            mains = [each.main for each in single or first[:1]]
+            old = [with_metadata(obj, name=f"{made_up.NAME}-{i}") for i, obj in enumerate(mains)]
+            first.append(Input(old[0], with_namespaces(old), Sample(Path(), []), wait_s=_AGE_S))
+        return [*first, *marked[4:], *plain[2:]]
 
     def _of_kinds(self, kinds: Sequence[Served]) -> list[Sample]:
         names = sorted({re.escape(kind.kind) for kind in kinds})
@@ -179,6 +202,8 @@ class Inputs:
         repository = self.repository
         docs = sorted(repository.named(DOCS), key=lambda path: path.stem != "README")
         found: dict[str, str] = {}
+        for _, key, value in _COMMAND.findall("\n".join(map(repository.text, docs))):
+            found.setdefault(key, value.strip("\"'"))
         for text in (*map(repository.text, docs), repository.source):
             for key, *values in _SETTING.findall(text):
                 found.setdefault(key, "".join(values))
@@ -206,6 +231,19 @@ class Inputs:
             len(path.parts),
             len(repr(obj)),
         )
+
+
+def _made_up(kinds: dict[str, str], marker: dict[str, str], seen: Observation) -> Iterator[Input]:
+    """Yield an input with objects of the ``kinds``, marked by both labels and annotations."""
+    labels = {
+        key: text for key, text in marker.items() if re.fullmatch(r"\w([\w.-]{,61}\w)?", text)
+    }
+    metadata = {"annotations": marker, "labels": labels} if marker else {}
+    sample = Sample(Path(), [])
+    if objects := [
+        fitted(obj, [obj], sample, seen).main for obj in made_up.related(kinds, metadata)
+    ]:
+        yield Input(objects[0], with_namespaces([*objects[1:], objects[0]]), sample)
 
 
 def _keys(obj: Object) -> list[str]:
@@ -236,6 +274,8 @@ def fitted(main: Object, objects: Sequence[Object], sample: Sample, seen: Observ
     """
     kind = seen.kind_of(main)
     watches = seen.watches_of(kind) if kind else []
+    if not watches and main["kind"] in made_up.WORKLOADS:
+        watches = [Watch(*watch[:3]) for watch in seen.watches if watch.resource == "pods"]
     namespace = main["metadata"].get("namespace") or seen.namespace
     covering = [watch for watch in watches if watch.namespace in ("", namespace)]
     watch = [*covering, *watches, Watch("", "")][0]

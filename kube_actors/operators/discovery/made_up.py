@@ -2,7 +2,8 @@
 
 import re
 from base64 import b64encode
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from copy import deepcopy
 from typing import Any
 
 from kube_actors.api import Object
@@ -35,6 +36,7 @@ _SPECS: dict[str, Any] = {
         "resources": {"requests": {"storage": "1Gi"}},
     },
 }
+WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
 KINDS = ("ConfigMap", "Secret", "Namespace", *_SPECS, "ServiceAccount", "Node")
 """The built-in kinds for which ``minimal`` gives a valid object."""
 
@@ -50,6 +52,21 @@ def minimal(api_version: str, kind: str, metadata: Object, keys: Iterable[str] =
     return obj | {"spec": _SPECS[kind]} if kind in _SPECS else obj
 
 
+def related(kinds: Mapping[str, str], metadata: Object) -> list[Object]:
+    """Return one object of each kind, by its API version, but only one that runs pods.
+
+    That one comes first, and reads the ConfigMap and the Secret.
+    """
+    chosen = [kind for kind in WORKLOADS if kind in kinds][:1]
+    chosen += [kind for kind in KINDS if kind in kinds and kind not in WORKLOADS]
+    objects = [deepcopy(minimal(kinds[kind], kind, metadata)) for kind in chosen]
+    references = {"ConfigMap": "configMapRef", "Secret": "secretRef"}
+    sources = [{field: {"name": NAME}} for kind, field in references.items() if kind in kinds]
+    if sources and (template := objects[0].get("spec", {}).get("template")):
+        template["spec"]["containers"][0]["envFrom"] = sources
+    return objects
+
+
 def _short(text: str) -> bytes:
     return (text if text.isdigit() else NAME).encode()
 
@@ -58,6 +75,7 @@ def value_for(name: str) -> str:
     """Return a plausible value for a field or an environment variable."""
     for pattern, value in (
         ("namespaces?$", "default"),
+        ("^apiversion$", "v1"),
         ("port$", "8080"),
         ("replicas$|count$|^size$", "1"),
         ("seconds$|_interval$|_timeout$", "30"),
@@ -70,9 +88,7 @@ def value_for(name: str) -> str:
 
 def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
     """Yield custom resources: with the required fields, with all plain ones, and with all."""
-    versions = {version["name"]: version for version in crd["spec"]["versions"]}
-    version = versions[api_version.rpartition("/")[2]]
-    schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
+    schema = schema_of(api_version, crd)
     spec = (schema.get("properties") or {}).get("spec") or {}
     fields = {
         name: field.get("type")
@@ -86,7 +102,50 @@ def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
         body = required_of(schema)
         if spec:
             body["spec"] = required_of(spec | {"required": [*(spec.get("required") or ()), *more]})
-        yield head | body | head  # The head's keys come first, and its values win.
+        yield (
+            head | _with_real_kinds(body) | head
+        )  # The head's keys come first, and its values win.
+
+
+def schema_of(api_version: str, crd: Object) -> Object:
+    """Return the schema of one version of a CRD."""
+    versions = {version["name"]: version for version in crd["spec"]["versions"]}
+    return (versions[api_version.rpartition("/")[2]].get("schema") or {}).get(
+        "openAPIV3Schema"
+    ) or {}
+
+
+def _with_real_kinds(value: Any) -> Any:
+    """Let the made-up references to other objects name a Deployment."""
+    if isinstance(value, list):
+        return list(map(_with_real_kinds, value))
+    if not isinstance(value, dict):
+        return value
+    real = {"apiVersion": "apps/v1", "kind": "Deployment"} if value.get("kind") == "alpha" else {}
+    return {name: real.get(name) or _with_real_kinds(child) for name, child in value.items()}
+
+
+def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:
+    """Give the field at a path a value from its schema, or remove it if the schema lacks it."""
+    name, *rest = path
+    if isinstance(value, list) and rest:
+        return [mended(item, schema.get("items") or {}, rest) for item in value]
+    if not isinstance(value, dict):
+        return value
+    if name in schema.get("properties", ()) and rest:
+        return value | {name: mended(value.get(name) or {}, schema["properties"][name], rest)}
+    others = {key: child for key, child in value.items() if key != name}
+    if name not in schema.get("properties", ()):
+        return others
+    return others | required_of(schema | {"required": [name]})
+
+
+def consumer(claim: Object) -> Object:
+    """Return a pod that uses a claim, which may not be provisioned before that."""
+    metadata = claim["metadata"]
+    pod = minimal("v1", "Pod", {key: metadata[key] for key in metadata.keys() & {"namespace"}})
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": metadata["name"]}}
+    return pod | {"spec": {**_POD, "volumes": [volume]}}
 
 
 def open_definition(api_version: str, kind: str) -> Object:

@@ -16,7 +16,9 @@ from kube_actors.operators.work import Work, real_work
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
-_STUCK = re.compile("is unschedulable|still fail|does not start|failed permanently|not found")
+_STUCK = re.compile(
+    "is unschedulable|^persistentvolumeclaims .* Pending|still fail|does not start|failed permanently|not found"
+)
 
 
 class Served(NamedTuple):
@@ -59,6 +61,8 @@ class Observation:
     kinds: Sequence[Served]
     watches: Sequence[Watch]
     namespace: str
+    polls: bool = False
+    """True if it only lists, and waiting costs little."""
 
     def kind_of(self, obj: Object) -> Served | None:
         """Return the kind of an object, if it is served."""

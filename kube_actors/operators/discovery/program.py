@@ -41,12 +41,16 @@ def find_programs(repository: Repository, deployment: Deployment | None) -> Iter
         "no operator was found in this directory: give either --operator COMMAND or --python FILE"
     )
     finder = _Finder(repository, deployment)
-    sources = [finder.in_go(), finder.in_images(slice(1, None)), finder.in_source()]
+    own = list(finder.in_image())
+    sources = [
+        finder.in_go(),
+        finder.in_source(only_operators=bool(own or _GO_OPERATOR.search(repository.source))),
+    ]
     # Go beside a Python operator is a tool or an operand, unless it has a controller of its own.
     is_python = _PYTHON_OPERATOR.search(repository.source)
     if is_python and not _GO_OPERATOR.search(repository.source):
         sources.append(sources.pop(0))
-    for programs in (finder.in_images(slice(1)), *sources):
+    for programs in (own, *sources):
         try:
             for program in programs:
                 if (options := [choice[:2] for choice in program]) not in known:
@@ -77,8 +81,13 @@ class _Finder:
             container.get("command") or (), container.get("args") or (), env
         )
 
-    def in_images(self, which: slice) -> Iterator[list[Choice]]:
-        for layout, command, arguments in self._images[which]:
+    def in_image(self) -> Iterator[list[Choice]]:
+        """Yield the program of the likeliest image alone: others may be agents of a node."""
+        is_go = _GO_OPERATOR.search(self._repository.source) or not _PYTHON_OPERATOR.search(
+            self._repository.source
+        )
+        has_go = is_go and self._repository.sources(".go")
+        for layout, command, arguments in self._images[: 1 if has_go else None]:
             reason = f"its container runs {shlex.join(command)}"
             own = self._without_pod_arguments(arguments)
             no_args = Choice("no-args", True, "the entry point does not pass them on as they are")
@@ -89,10 +98,13 @@ class _Finder:
                 yield from self._in_environments(
                     layout, [*[no_args] * (own is None), *options], arguments
                 )
+                return
 
-    def in_source(self) -> Iterator[list[Choice]]:
+    def in_source(self, *, only_operators: bool) -> Iterator[list[Choice]]:
         layout, _, arguments = self._images[0]
         for program, reason in python.guess_programs(self._repository):
+            if only_operators and not re.search("operator|controller|kopf", f"{program} {reason}"):
+                continue
             options = list(python.python_options(layout, program, [], reason))
             yield from self._in_environments(layout, options, arguments)
 
@@ -162,11 +174,14 @@ def _variable_names(container: Object, deployment: Deployment | None) -> set[str
 
 def _layouts(repository: Repository, container: Object, env: Mapping[str, str]) -> Iterator[Layout]:
     """Yield a layout for each Dockerfile, the likeliest first, and then one without any."""
+    image_name = re.split("[:@]", (container.get("image") or "").rpartition("/")[2])[0]
 
     def rank(path: Path) -> tuple[bool, ...]:
         return (
             is_auxiliary(path) or "bundle" in str(path),
             "kopf" not in repository.text(path),
+            not (path.parent.name and image_name.endswith(path.parent.name.replace("_", "-"))),
+            not re.search("operator|controller|manager", str(path)) and path != Path("Dockerfile"),
             not re.search("operator|controller|manager", f"{path} {repository.text(path)}"),
         )
 

@@ -110,7 +110,7 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
         yield program, "it registers kopf handlers"
     for project in repository.named(_PROJECT) if clients else ():
         for script in _SCRIPT.findall(repository.text(project)):
-            if script != "build-backend":
+            if re.search("operator|controller", script) or script == Path.cwd().name:
                 yield [script], f"{project.as_posix()} declares this console script"
     for path in clients:
         if re.search("main|operator|controller", path.stem):
@@ -147,6 +147,16 @@ def python_options(
     roots = [layout.module_root(module) for module in modules if module != "kopf"]
     roots += [_import_root(path) for path in files if _import_root(path) != path.parent]
     roots += map(layout.copied, filter(None, layout.image.env.get("PYTHONPATH", "").split(":")))
+    # An image may gather modules from several directories beside its program.
+    beside = {target.parent for target, source in layout.copies if source in files}
+    roots += [
+        source.parent
+        for target, source in layout.copies
+        if target.parent in beside
+        and target.name == source.name
+        and source.suffix == ".py"
+        and all(source.parent != file.parent for file in files)
+    ]
     implied = (None, workdir) if modules not in ([], ["kopf"]) else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
         yield Choice("env", f"PYTHONPATH={os.pathsep.join(paths)}", "its modules are there")
@@ -168,6 +178,8 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
         script = os.path.join(os.path.dirname(python), program)
         program = os.path.relpath(program, workdir) if os.path.isfile(program) else script
     line = shlex.join([python, program, *arguments])
+    if environment and re.search(r"""["']python3?["' ]""", Repository().source):
+        line = f'env PATH={shlex.quote(os.path.dirname(python))}:"$PATH" {line}'
     if workdir != ".":
         line = f"cd {shlex.quote(workdir)} && exec {line}"
     yield Choice("operator", line, "it cannot run on virtual time")
@@ -200,6 +212,10 @@ def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
         is_outermost = mentioned.isdisjoint(map(str, PurePosixPath(path).parents))
         if is_outermost and (local := layout.copied(path)):
             yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
+        elif is_outermost and path.count("/") > 1:
+            for target, source in layout.copies:
+                if target.is_relative_to(path):
+                    yield Choice("copy", f"{source}:{target}", "the Dockerfile copies it there")
 
 
 def find_environments(repository: Repository) -> list[list[Choice]]:

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
@@ -45,7 +44,10 @@ def repair_input(
         # Docs often show only the metadata, or a version that is no longer served.
         kind = next(kind for kind in seen.kinds if kind.kind == main["kind"])
         whole = made_up.minimal(kind.api_version, kind.kind, main["metadata"])
-        return fitted(whole, [whole], tried.sample, seen)
+        return fitted(whole, [whole], tried.sample, seen) if kind.kind in made_up.KINDS else None
+    if reaction.grade is Grade.REJECTED and (valid := _mended(main, reaction.text, seen)) != main:
+        objects = [valid if obj == main else obj for obj in tried.objects]
+        return evolve(tried, main=valid, objects=objects)
     namespace = main["metadata"].get("namespace", "")
     keys = [text for field, text in _strings(main) if field.lower().endswith("key")]
     added = [
@@ -53,30 +55,30 @@ def repair_input(
         for missing in missing_objects(reaction.record, seen.kinds)
         for obj in _supply(missing, namespace, keys or ("username", "password"), inputs)
     ]
-    present = {
-        _name(obj) for obj in (*tried.objects, *(() if added else reaction.record.end.values()))
-    }
-    added = added or list(_referenced(main, seen, inputs))
+    present = set(map(_name, tried.objects))
+    existing = present.union(map(_name, reaction.record.end.values()))
+    # The repository's own objects come first: the operator may make the missing ones from them.
+    added = [obj for obj in _referenced(main, seen, inputs) if _name(obj) not in existing][
+        :3
+    ] or added
+    if main["kind"] == "PersistentVolumeClaim":
+        added.append(made_up.consumer(main))
     new = {_name(obj): obj for obj in reversed(added) if _name(obj) not in present}
     if not new or len(tried.supplied) + len(new) > _SUPPLIED_MAX:
-        return _with_dependent(tried) if reaction.grade is Grade.IDLE else None
+        return None
     objects = sorted([*new.values(), *tried.objects], key=lambda obj: obj["kind"] != "Namespace")
     if not has_custom_group(main):
         objects = with_namespaces(objects)
     return evolve(tried, objects=objects, supplied=[*tried.supplied, *new])
 
 
-def _with_dependent(tried: Input) -> Input | None:
-    """Let a marked workload read a ConfigMap, whose change may be what the operator waits for."""
-    main, metadata = tried.main, tried.main["metadata"]
-    if main["kind"] != "Deployment" or tried.update or not metadata.get("annotations"):
-        return None
-    place = {key: metadata[key] for key in metadata.keys() & {"namespace"}}
-    settings = made_up.minimal("v1", "ConfigMap", place)
-    reader = deepcopy(made_up.minimal("apps/v1", "Deployment", metadata))
-    (container,) = reader["spec"]["template"]["spec"]["containers"]
-    container["envFrom"] = [{"configMapRef": {"name": made_up.NAME}}]
-    return Input(reader, with_namespaces([settings, reader]), tried.sample, [_name(settings)])
+def _mended(obj: Object, error: str, seen: Observation) -> Object:
+    """Replace the fields of a custom resource that the API's error names."""
+    if (kind := seen.kind_of(obj)) and kind.definition:
+        schema = made_up.schema_of(kind.api_version, kind.definition)
+        for path in re.findall(r'\b(spec(?:\.\w+|\[\d+\])*)[:"]', error):
+            obj = made_up.mended(obj, schema, re.findall(r"\w+", path))
+    return obj
 
 
 def _name(obj: Object) -> str:

@@ -1,5 +1,6 @@
 """Tries the ranked candidates, and keeps the first with which the operator does real work."""
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from textwrap import shorten
 from typing import NamedTuple
@@ -20,6 +21,8 @@ from kube_actors.operators.record import Record
 from kube_actors.operators.startup import describe_start_failure
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
+_FAILURES_MAX = 2
+"""The installations under which one program may fail to start, before it is tried without any."""
 _INPUTS_MAX, _REJECTED_MAX = 16, 24
 _ALTERNATIVES_MAX = 3
 """The further inputs that are tried once the operator has done some work."""
@@ -82,6 +85,8 @@ class Selection:
         # Stand-ins are drafted for an operator that cannot work yet.
         is_lenient = "save-stand-ins" in given or {"goal", "progress"} & {*given.get("without", ())}
 
+        self._show("looking for the operator in this repository")
+
         def pass_over(error: str) -> None:
             errors.append(error)
             self._show(f"passed over {shorten(error, _LINE_MAX)}")
@@ -110,14 +115,24 @@ class Selection:
         return [*process.choices, *best.inputs] if process else None
 
     def _best(self) -> _Result:
-        return max(self._results, key=lambda result: -1 if result.grade is None else result.grade)
+        """Return the best usable result, or else the first with an input, or that started."""
+        return max(
+            self._results, key=lambda r: (_merit(r.grade), bool(r.inputs), r.grade is not None)
+        )
 
     def _is_promising(self, candidate: Candidate) -> bool:
         """Skip other programs once one has reacted, and never hide a missing permission."""
+        same = [each for each in self._results if _module(each.candidate) == _module(candidate)]
+        failures = [each for each in same if each.grade is None]
+        if len(failures) >= _FAILURES_MAX and candidate.deployment:
+            return False
         for result in self._results:
+            is_same_pod = result.candidate.deployment is candidate.deployment
+            if result.inputs and is_same_pod and _module(result.candidate) == _module(candidate):
+                return False
             if result.grade is None or result.grade < Grade.FAILS:
                 continue
-            if result.candidate.deployment is candidate.deployment:
+            if is_same_pod:
                 return False
             if result.grade is Grade.FAULTY and candidate.deployment is None:
                 return False
@@ -181,6 +196,16 @@ class Selection:
             search.propose(repairs.missing_definitions(record, self._candidates.repository))
             search.propose(repairs.repair_start(summary, record, test, self._candidates.inputs))
         return failure
+
+
+def _module(candidate: Candidate) -> list[str]:
+    """Name a program so that a file and its module are the same."""
+    lines = [str(c.value) for c in candidate.program if c.option in ("python", "operator")]
+    return re.split(r"[./ ]", "".join(lines).removesuffix(".py"))[-2:]
+
+
+def _merit(grade: Grade | None) -> int:
+    return grade if grade and grade >= Grade.FAULTY else 0
 
 
 def _describe(choice: Choice) -> str:
@@ -290,7 +315,7 @@ class _InputSearch:
             Grade.IDLE, f"{_describe_watches(self._seen)}; no input was found", candidate
         )
         if self._tried:
-            tried, reaction = max(self._tried, key=lambda pair: pair[1].grade)
+            tried, reaction = max(self._tried, key=lambda pair: _closeness(*pair))
             options = list(input_options(tried, self._custom))
             best = _Result(reaction.grade, f"with {tried}, {reaction.text}", candidate, options)
         objects = candidate.deployment.objects if candidate.deployment else ()
@@ -298,6 +323,11 @@ class _InputSearch:
         if brings_input and (best.grade or 0) < Grade.STUCK <= self._start.grade:
             return _Result(self._start.grade, self._start.text, candidate)
         return best
+
+
+def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
+    """Rank an attempt. An error about a made-up object says little about the operator."""
+    return _merit(reaction.grade), bool(reaction.grade), not tried.is_made_up, reaction.grade
 
 
 def _may_improve(grades: Sequence[Grade]) -> bool:

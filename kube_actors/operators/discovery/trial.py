@@ -30,6 +30,7 @@ from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.steps import Step
 from kube_actors.operators.waiting import START_S
 
+_CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0
 """The silence after which an operator counts as idle: one that watches, and one that polls."""
 
@@ -94,10 +95,15 @@ class Trial(OperatorRun):
             # An operator may exit on purpose once it has written its certificates or CRDs.
             return record.exited and not record.wrote
 
+        def is_over() -> bool:
+            # A launcher survives the crashes of the program that it restarts.
+            crashes = self._output.getvalue().count(b"Traceback (most recent call last)")
+            return has_failed() or (crashes >= _CRASHES_MAX and not record.lines)
+
         def is_ready() -> bool:
             return any(watch.resource != "customresourcedefinitions" for watch in self._watches)
 
-        await self._await(is_ready, 3 * _IDLE_S, has_failed)
+        await self._await(is_ready, 3 * _IDLE_S, is_over)
         if has_failed():
             remarks = (event for _, _, event in record.moments if isinstance(event, Remark))
             end = next(remark.text for remark in remarks if remark.text.startswith("ends"))
@@ -132,10 +138,12 @@ class Trial(OperatorRun):
 
     def _patience_s(self, candidate: Input) -> float:
         kind = self._observation().kind_of(candidate.main)
+        listed = {watch.resource for watch in self._watches}
         watched = {line.resource for line in self.record.lines if line.verb == "watch"}
+        is_polled = not watched or (kind and kind.plural in listed - watched)
         # The likeliest input gets the time of a slow handler or a timer, where waiting is cheap.
         least_s = self._test.operator.linger_s if self._observer.step == 1 else 0
-        return max(least_s, _IDLE_S if kind and kind.plural in watched else _POLL_S)
+        return max(least_s, candidate.wait_s, _POLL_S if is_polled else _IDLE_S)
 
     async def _await(
         self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
@@ -181,7 +189,9 @@ class Trial(OperatorRun):
 
     def _observation(self) -> Observation:
         kinds = served_kinds(list(self._observer.objects.values()))
-        return Observation(kinds, list(self._watches), self._test.namespace)
+        polls = all(line.verb != "watch" for line in self.record.lines)
+        is_cheap = bool(self._test.operator.linger_s)
+        return Observation(kinds, list(self._watches), self._test.namespace, polls and is_cheap)
 
     def _recent(self) -> Record:
         return self._since(self._first_moment, self._first_byte)
