@@ -19,6 +19,7 @@ from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
 from kube_actors.operators.discovery.observation import (
     Grade,
     Observation,
+    Reaction,
     Watch,
     assess,
     served_kinds,

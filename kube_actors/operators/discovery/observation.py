@@ -17,7 +17,8 @@ from kube_actors.operators.work import Work, real_work
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
 _STUCK = re.compile(
-    "is unschedulable|^persistentvolumeclaims .* Pending|still fail|does not start|failed permanently|not found"
+    "is unschedulable|^persistentvolumeclaims .* Pending"
+    "|still fail|does not start|failed permanently|not found"
 )
 
 

@@ -45,6 +45,7 @@ def objects_in(text: str) -> list[Object]:
         isinstance(value, dict)
         and all(isinstance(value.get(key), kind) for key, kind in shape.items())
         and isinstance(value["metadata"].get("name"), str)
+        and isinstance(value["metadata"].get("namespace"), str | None)
         and not re.search(r"[{$<]", value["metadata"]["name"])
         for value in values
     )
