@@ -173,7 +173,7 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
     if _only_registers_handlers(program, arguments):
         target = program if program == "-m" else os.path.relpath(program, workdir)
         start = ["-m", "kopf"] if program == "-m" else ["kopf"]
-        program, *arguments = [*start, "run", "--standalone", target, *arguments]
+        program, arguments = start[0], [*start[1:], "run", "--standalone", target, *arguments]
     if program != "-m":
         script = os.path.join(os.path.dirname(python), program)
         program = os.path.relpath(program, workdir) if os.path.isfile(program) else script
