@@ -18,7 +18,7 @@ from attrs import evolve
 
 from kube_actors.operators.cache import Cache
 from kube_actors.operators.checks import unknown_resource
-from kube_actors.operators.comparison import Mask
+from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import COUNT, Difference, field_rank, is_annotation
 from kube_actors.operators.goal import unfinished_work
@@ -26,8 +26,15 @@ from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
 from kube_actors.operators.run import check_start, run_once
-from kube_actors.operators.timing import extended, initial_timing, last_change_s, learn_timing
+from kube_actors.operators.timing import (
+    extended,
+    initial_timing,
+    last_change_s,
+    learn_timing,
+    with_recorded_steps,
+)
 from kube_actors.operators.verdict import Diagnosis, Verdict
+from kube_actors.operators.work import real_work
 from kube_actors.simulation import Lost, run_in_order
 
 _PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
@@ -172,7 +179,14 @@ class Baseline:
             more = f"; and {len(goals) - _GOALS_MAX} more" if len(goals) > _GOALS_MAX else ""
             verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
         defers = self._defers and not self.cache.reused
-        runs = self._run_schedules([0] if defers else [0, *range(2, test.schedules + 1)])
+        seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
+        runs = self._run_schedules(seeds)
+        if self._missed_work(runs[0]):
+            self._timing = with_recorded_steps(test, self._timing, first)
+            runs = self._run_schedules(seeds)
+        if (missed := self._missed_work(runs[0])) and "goal" not in test.without:
+            text = f"it wrote {missed} only in the first fault-free run, so they are not compared"
+            verdict.warnings.append(_finding("goal", text, runs[0]))
         verdict.fault_free = runs[0]
         self.usable = not _failures(runs[0])
         if self.usable and defers:
@@ -181,6 +195,13 @@ class Baseline:
             verdict.mask = verdict.mask.learn(first, runs[0])
         elif self.usable:
             self._compare(runs)
+
+    def _missed_work(self, record: Record) -> str:
+        """Name the resources that the first run's steps led to, but that a passing run lacks."""
+        steps = [each for each in self._runs[0].moments if each.step <= len(self.test.steps)]
+        missed = {work.key.resource for work in real_work(steps) if not work.is_status}
+        missed &= written(self._runs[0]) - written(record)
+        return "" if _failures(record) else ", ".join(sorted(missed))
 
     @property
     def is_finished(self) -> bool:

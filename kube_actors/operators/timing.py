@@ -6,6 +6,7 @@ lease to expire, or backing off after an error.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
+from itertools import pairwise
 from math import inf
 
 from attrs import evolve
@@ -68,6 +69,14 @@ def learn_timing(test: OperatorTest, record: Record, mask: Mask) -> Timing:
         lease_s=record.lease_s,
         backoff_s=backoff_s,
     )
+
+
+def with_recorded_steps(test: OperatorTest, timing: Timing, record: Record) -> Timing:
+    """Make each step last as long as in a run. A timer may start in one step and end in another."""
+    began_s = {moment.step: moment.at_s for moment in reversed(record.moments)}
+    starts_s = [began_s.get(step, record.lasted_s) for step in range(1, len(test.steps) + 2)]
+    steps_s = ((end_s - start_s) / test.operator.pace for start_s, end_s in pairwise(starts_s))
+    return evolve(timing, steps_s=(0.0, *steps_s))
 
 
 def _dialling_s(record: Record, steps: int) -> Iterator[float]:
