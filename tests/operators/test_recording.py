@@ -211,3 +211,15 @@ def test_a_failed_client_is_no_pass_and_no_file_is_lost(tmp_path):
     assert "holds the values of Secrets" in done.stderr
     assert (tmp_path / "kube-actors-scenario.yaml").read_text() == "edited"
     assert parse_steps([tmp_path / "kube-actors-scenario-2.yaml"])[0].text == "apply secret/a"
+
+
+@pytest.mark.system
+def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder):
+    main = """
+    SERVER = "https://kubernetes.default.svc"
+    api(MAPS, {"metadata": {"name": open("/settings/name").read()}})
+    time.sleep(1000)
+    """
+    operator = script(folder, main, files={"/settings/name": "reached"}).in_real_time()
+    run = run_once(OperatorTest(operator, **QUICK), 1)
+    assert "reached" in {key.name for key in run.end}, run.log

@@ -1,5 +1,6 @@
 """Stands in for the kubelet and the Services of the operator's pod."""
 
+import re
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
@@ -90,7 +91,12 @@ class Pod:
             "KUBERNETES_SERVICE_PORT",
         )
         env = {name: value for name, value in env.items() if name not in excluded}
-        self._stage = evolve(self._stage, env=env, args=args, files=self._files)
+        own = (svc for svc in linked if selects(svc, pod))
+        ports = [port["targetPort"] for svc in own for port in svc["spec"].get("ports") or ()]
+        uses_443 = 443 in ports or bool(re.search(r"\b443\b", str(container)))
+        self._stage = evolve(
+            self._stage, env=env, args=args, files=self._files, uses_port_443=uses_443
+        )
         if any(map(volume_sources.references, pod["spec"].get("volumes") or ())):
             self._stage.tasks.start_soon(self._sync_volumes, pod)
 

@@ -5,7 +5,8 @@ files with those of ``DIRECTORY/mounts`` laid over them; nothing is mounted on t
 The socket ``DIRECTORY/control`` gets ``ok`` or the reason why namespaces are unavailable. If
 NETWORK is ``private``, it also gets the descriptor of a listener at the API's port inside the
 namespace. For each byte that the parent then sends, it gets a new socket of that namespace, with
-which to connect to the operator.
+which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces /etc/hosts there, and a
+second listener is at port 443 of the first address in it.
 
 It uses only the standard library, so that it starts quickly.
 """
@@ -44,6 +45,9 @@ def main(directory: str, api_port: str, network: str, *command: str) -> None:
             _enter_root(f"{directory}/mounts", f"{directory}/root")
             os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=api_port)
             status = "ok"
+            if listeners:
+                with suppress(OSError):
+                    listeners.append(_listen_by_name(f"{directory}/hosts"))
         except OSError as error:
             status = str(error)
         socket.send_fds(control, [status.encode()], [listener.fileno() for listener in listeners])
@@ -91,6 +95,13 @@ def _listen(port: int) -> socket.socket:
     with suppress(OSError):
         _write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0")
     return socket.create_server(("127.0.0.1", port))
+
+
+def _listen_by_name(hosts: str) -> socket.socket:
+    with open(hosts, "rb") as file:
+        address = file.read().split()[0].decode()
+    _mount(hosts, "/etc/hosts", _BIND)
+    return socket.create_server((address, 443))
 
 
 def _enter_root(overlay: str, root: str) -> None:

@@ -15,13 +15,14 @@ from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
 from kube_actors.network import connect_socket, connect_tcp
+from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 
 NO_NAMESPACES = "the pod's files are not mounted, for lack of namespaces"
 _SCRIPT = Path(__file__).with_stem("namespace_init")
-_LOOPBACK = "127.0.0.1"
+_LOOPBACK, _SERVICE_IP = "127.0.0.1", "127.96.0.1"
 
 
 class Namespaces:
@@ -54,6 +55,7 @@ class Namespaces:
         stage = self._stage
         stage.write_files({**stage.account_files(), **stage.files})
         (stage.directory / "control").unlink(missing_ok=True)
+        self._write_hosts()
         with ExitStack() as self._sockets:
             self._listener = self._sockets.enter_context(socket.socket(socket.AF_UNIX))
             # The path of a socket is limited to about 100 bytes.
@@ -65,22 +67,35 @@ class Namespaces:
             self._sockets.callback(setattr, stage.ports, "dial", None)
             yield
 
+    def _write_hosts(self) -> None:
+        """Give the API server the names of its Service, unless the operator needs that port."""
+        stage = self._stage
+        (hosts := stage.directory / "hosts").unlink(missing_ok=True)
+        if not (stage.uses_port_443 or b"ddress already in use" in stage.output.getvalue()):
+            with suppress(OSError):
+                rest = stage.files.get("/etc/hosts") or Path("/etc/hosts").read_bytes()
+                hosts.write_bytes(f"{_SERVICE_IP} {' '.join(sorted(API_NAMES))}\n".encode() + rest)
+
     async def serve(self) -> None:
         """Serve the process's connections to the API server, until cancelled."""
         control = self._sockets.enter_context(await _accept(self._listener))
-        status, listener = await _receive(control)
+        status, listeners = await _receive(control)
         if status not in ("ok", ""):
             self._stage.note(f"{NO_NAMESPACES}: {status}")
-        if listener is None:
+        if not listeners:
             if self._stage.servers and status:
                 self._stage.note("without its own network, it reaches no HTTP stand-in or operand")
             self._private = self._private and not status
             return
         self._control = control
-        self._sockets.enter_context(listener)
         cluster = self._stage.cluster
         tls = server_context(cluster.keys.server, cluster.keys.authority.certificate_pem)
         self._serve_api = connection_handler(cluster.app, tls=tls)
+        async with anyio.create_task_group() as tasks:
+            for listener in listeners:
+                tasks.start_soon(self._accept_all, self._sockets.enter_context(listener))
+
+    async def _accept_all(self, listener: socket.socket) -> None:
         while True:
             # What the process has sent still arrives after its death.
             self._stage.tasks.start_soon(self._serve_connection, await _accept(listener))
@@ -89,14 +104,14 @@ class Namespaces:
         """Connect to a port of the process. Raises OSError."""
         if not self._private:
             return await connect_tcp(_LOOPBACK, port)
-        passed_socket = None
+        passed: list[socket.socket] = []
         if self._control:
             async with self._lock:
                 self._control.send(b"s")
-                _, passed_socket = await _receive(self._control)
-        if passed_socket is None:
+                _, passed = await _receive(self._control)
+        if not passed:
             raise ConnectionRefusedError("the operator is not running")
-        return await connect_socket(passed_socket, _LOOPBACK, port)
+        return await connect_socket(passed[0], _LOOPBACK, port)
 
     async def _serve_connection(self, accepted: socket.socket) -> None:
         """Serve the API on a connection from the operator's network namespace.
@@ -119,8 +134,7 @@ async def _accept(listener: socket.socket) -> socket.socket:
     return listener.accept()[0]
 
 
-async def _receive(control: socket.socket) -> tuple[str, socket.socket | None]:
+async def _receive(control: socket.socket) -> tuple[str, list[socket.socket]]:
     await anyio.wait_readable(control)
-    data, descriptors, *_ = socket.recv_fds(control, 4096, 1)
-    passed_socket = socket.socket(fileno=descriptors[0]) if descriptors else None
-    return data.decode(errors="replace"), passed_socket
+    data, descriptors, *_ = socket.recv_fds(control, 4096, 2)
+    return data.decode(errors="replace"), [socket.socket(fileno=each) for each in descriptors]

@@ -21,7 +21,7 @@ _PACKET_S: Final = 1e-6
 _OPERATOR_IP: Final = "10.0.0.2"
 _GATEWAY_IP: Final = "198.18.0.1"
 """Connections to other servers end here. The addresses after it go to the names of stand-ins."""
-_API_NAMES: Final = {
+API_NAMES: Final = {
     "kubernetes" + suffix
     for suffix in ("", ".default", ".default.svc", ".default.svc.cluster.local")
 }
@@ -82,7 +82,7 @@ class OperatorNetwork(Fabric):
         """Resolve the names of the ``kubernetes`` Service, of stand-ins and of operands."""
         hostname = name.rstrip(".")
         servers = self._servers
-        if hostname in _API_NAMES:
+        if hostname in API_NAMES:
             return [API_HOST]
         if servers and servers.has_stand_in(hostname):
             next_ip = str(ip_address(_GATEWAY_IP) + 1 + len(self._names))

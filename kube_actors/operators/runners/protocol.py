@@ -86,6 +86,8 @@ class Stage:
     files: Mapping[str, bytes] = field(factory=dict, kw_only=True, repr=False)
     ports: Ports = field(factory=Ports, kw_only=True)
     private_network: bool = field(default=False, kw_only=True)
+    uses_port_443: bool = field(default=False, kw_only=True)
+    """True if the operator may listen there, which leaves no room for kubernetes.default."""
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
     next_change: Callable[..., anyio.Event] | None = field(default=None, kw_only=True)

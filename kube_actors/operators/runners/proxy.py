@@ -15,6 +15,7 @@ from anyio.streams.stapled import StapledByteStream
 from anyio.streams.tls import TLSStream
 
 from kube_actors.apiserver.auth import YEAR_S, issue_server
+from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 from kube_actors.serialization import write_private
@@ -29,7 +30,8 @@ def proxy_environment(stage: Stage, port: int) -> dict[str, str]:
     authority = stage.directory / "proxy-ca.crt"
     authority.write_bytes(stage.cluster.keys.authority.certificate_pem)
     url = f"http://127.0.0.1:{port}"
-    env = {"HTTP_PROXY": url, "HTTPS_PROXY": url, "NO_PROXY": "127.0.0.1,localhost"}
+    direct = ",".join(("127.0.0.1", "localhost", *sorted(API_NAMES)))
+    env = {"HTTP_PROXY": url, "HTTPS_PROXY": url, "NO_PROXY": direct}
     trust = ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")
     return (
         env
