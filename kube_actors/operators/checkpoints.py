@@ -31,9 +31,10 @@ SEED = 0
 _RUNS_MIN = 2
 """A checkpoint costs about as much as it saves one run."""
 _CHECKPOINTS_MAX = 8
+_GC_THRESHOLD = 200_000
 _REACTION_S, _SETTLE_S = 0.3, 10.0
 """After the set-up: when forks begin, and from when a change of an object ends them."""
-_STRIDE_S = 1.0
+_STRIDE_MIN_S, _STRIDE_MAX_S = 1.0, 4.0
 """An idle Go controller has several timers a second. Runs from boot, which confirm, hit each."""
 
 
@@ -109,7 +110,8 @@ class _CommandRun(OperatorRun):
 
     async def set_up(self) -> None:
         await super().set_up()
-        self._waiter.stride_s = _STRIDE_S
+        harmless_s = self._timing.lease_s / 6  # A leader renews that much later, and still in time.
+        self._waiter.stride_s = min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
 
     def suspend(self) -> bool:
         self._skipping.close()
@@ -124,6 +126,7 @@ class _CommandRun(OperatorRun):
         for fault, _ in FAULTS.values():
             str(fault)  # This imports and generates code, which every fork would do again.
         gc.freeze()  # A collection in a fork would copy every page.
+        gc.set_threshold(_GC_THRESHOLD)
         ready_s = observer.elapsed_s
         self._adopt(await self._server.idle(0, self._await_forkable))
         self._loop.continue_in_fork()

@@ -5,6 +5,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -169,7 +170,7 @@ class _Campaign:
         self._verdict = baseline.verdict
         self._limits = limits
         self._progress = progress
-        # Faults get the time that forks save, and scenarios keep about their rate.
+        # A command makes few runs, and scenarios would take half of them.
         self._extra_injections = 2 if _is_forked_command(test) else 0
         self._began_s = limits.clock()
         fault_free, mask = self._verdict.fault_free, self._verdict.mask
@@ -211,8 +212,6 @@ class _Campaign:
                 for task, result in results:
                     self._add(queue, task, result, with_faults)
                     self._update_coverage(len(scenarios))
-                    if self._reached_limit():
-                        break
         self._update_coverage(len(scenarios))
         remaining = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
         if remaining or self._verdict.runs < self._injections.total:
@@ -227,7 +226,7 @@ class _Campaign:
         self._add_reference(own, verdict.fault_free, verdict.mask)
         conditions = self._references[OWN].mask, self._jobs
         count = min(_EARLY_RUNS, self._limits.budget, len(self._injections))
-        batch = [self._injections.pop() for _ in range(0 if self._reached_limit() else count)]
+        batch = [self._injections.pop() for _ in range(count)]
         failed = []
         with closing(self._results(batch)) as results:
             for task, result in results:
@@ -236,8 +235,6 @@ class _Campaign:
                 else:
                     self._add(queue, task, result, with_faults=True)
                     self._update_coverage(total)
-                if self._reached_limit():
-                    break
         verdict.notes = self._notes
         baseline.finish()
         _name_own_scenario(verdict)
@@ -254,12 +251,16 @@ class _Campaign:
     def _results(
         self, batch: Sequence[Scenario | Injection]
     ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
+        """Run tasks up to a limit. Those that have started when the time is up still count."""
         jobs = max(1, min(self._jobs, len(batch)))
-        with closing(run_in_order(self._run_task, batch, jobs=jobs)) as results:
-            for task, result in zip(batch, results, strict=True):
+        tasks = takewhile(lambda task: not self._reached_limit(), batch)
+        with closing(run_in_order(self._run_task, tasks, jobs=jobs)) as results:
+            for task, result in zip(batch, results, strict=False):
                 if isinstance(result, Lost):
                     raise InvalidTest(f"a run was lost: {result.reason}")
                 yield task, result
+                if self._reached_limit() not in ("", "--time"):
+                    return
 
     def _add(
         self,
