@@ -21,14 +21,14 @@ from kube_actors.operators.checks import unknown_resource
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import COUNT, Difference, field_rank, is_annotation
+from kube_actors.operators.first_run import cache_slot, failures, make_first_run
 from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
-from kube_actors.operators.run import check_start, run_once
+from kube_actors.operators.run import run_once
 from kube_actors.operators.timing import (
     extended,
-    initial_timing,
     last_change_s,
     learn_timing,
     with_recorded_steps,
@@ -93,7 +93,7 @@ class Baseline:
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
         same_leaks = fresh.leaks <= mask.leaks
         return (
-            same_writes and same_leaks and not (_failures(fresh) or self.differences(fresh, cached))
+            same_writes and same_leaks and not (failures(fresh) or self.differences(fresh, cached))
         )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
@@ -110,7 +110,7 @@ class Baseline:
         self.verdict.test = test
         if not self.usable:
             self.verdict.notes.append("no fault was injected: there is no final state to compare")
-        elif failed := sorted({name for run in self._failed_runs for name in _failures(run)}):
+        elif failed := sorted({name for run in self._failed_runs for name in failures(run)}):
             skipped = ", ".join(sorted(self.test.without - test.without))
             note = f"the other runs tolerate what fails without faults ({', '.join(failed)})"
             if skipped:
@@ -147,21 +147,10 @@ class Baseline:
         self._mask_before_schedules: Mask | None = None
         self._tried_more_schedules = False
         self._long_run_wait_s = 0.0
-        # Seed 0 comes later: the first run of a process is that in which libraries are imported.
-        first = _first_run(self.cache, test)
-        idle = test.steps and not first.wrote and "progress" not in test.without
-        if idle or _failures(first) - set(SAFETY):
-            first = _first_run(self.cache, test, timing=extended(test, initial_timing(test)))
-        check_start(test, first)
-        mask = Mask(test.ignore, self._varying, given=test.given).learn_standing(first)
-        if first.leaks and not _failures(first):
-            first, mask = _without_standing_objects(self.cache, test, first, mask)
-        restart_changed_state = "idempotent" in first.violations
-        if restart_changed_state and _change_is_time_driven(self.cache, test, first, mask):
-            del first.violations["idempotent"]
+        first, mask = make_first_run(self.cache, test, self._varying)
         self._runs = [first]
         self.verdict = Verdict(first, mask, test=test, fault_free_runs=1)
-        self.usable = not _failures(first)
+        self.usable = not failures(first)
         self._report(first)
         if self.usable:
             # By now the operator has installed whatever definitions it brings.
@@ -188,7 +177,7 @@ class Baseline:
             text = f"it wrote {missed} only in the first fault-free run, so they are not compared"
             verdict.warnings.append(_finding("goal", text, runs[0]))
         verdict.fault_free = runs[0]
-        self.usable = not _failures(runs[0])
+        self.usable = not failures(runs[0])
         if self.usable and defers:
             # Two runs cannot tell a race from a volatile field, so this mask is provisional.
             self._mask_before_schedules = verdict.mask
@@ -201,7 +190,7 @@ class Baseline:
         steps = [each for each in self._runs[0].moments if each.step <= len(self.test.steps)]
         missed = {work.key.resource for work in real_work(steps) if not work.is_status}
         missed &= written(self._runs[0]) - written(record)
-        return "" if _failures(record) else ", ".join(sorted(missed))
+        return "" if failures(record) else ", ".join(sorted(missed))
 
     @property
     def is_finished(self) -> bool:
@@ -292,7 +281,7 @@ class Baseline:
             record = run_once(variant(self.test, steps), 0, mask=self.verdict.mask, timing=timing)
         except StepRejected:
             return None
-        return None if _failures(record) else record
+        return None if failures(record) else record
 
     def differences(self, record: Record, expected: Record) -> list[Difference]:
         """Compare the final states of two runs under the current mask."""
@@ -310,7 +299,7 @@ class Baseline:
                 self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
             )
 
-        slots = {seed: _slot(self.cache, self.test, seed, timing) for seed in seeds}
+        slots = {seed: cache_slot(self.cache, self.test, seed, timing) for seed in seeds}
         runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
         uncached = [seed for seed in slots if seed not in runs]
         with closing(
@@ -318,7 +307,7 @@ class Baseline:
         ) as results:
             for seed, result in zip(uncached, results, strict=True):
                 runs[seed] = _require_record(result)
-                if not _failures(runs[seed]):
+                if not failures(runs[seed]):
                     self.cache.save(slots[seed], runs[seed])
         return [runs[seed] for seed in slots]
 
@@ -332,9 +321,20 @@ class Baseline:
             self.verdict.mask = self.verdict.mask.learn_volatile([run])
         return runs
 
+    def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
+        """Run schedules that take the extended wait only while they differ from ``reference``."""
+        test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
+
+        def run_seed(seed: int) -> Record:
+            record = run_once(test, seed, (), reference, mask, timing=timing, schedule=seed)
+            return evolve(record, violations={})
+
+        with closing(run_in_order(run_seed, seeds, jobs=len(seeds))) as results:
+            return list(map(_require_record, results))
+
     def _confirm_and_report(self, record: Record) -> Record:
         """Report a run's violations. Unless they are of safety, retry it with more time first."""
-        if _failures(record) - set(SAFETY):
+        if failures(record) - set(SAFETY):
             (record,) = self._run([record.seed], extended(self.test, self._timing))
         self.verdict.fault_free_runs += 1
         self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
@@ -355,7 +355,7 @@ class Baseline:
     def _compare(self, runs: list[Record]) -> None:
         """Mask the fields that vary between the passing runs, and report those that are races."""
         verdict = self.verdict
-        self._runs += [run for run in runs if not _failures(run)]
+        self._runs += [run for run in runs if not failures(run)]
         verdict.mask = verdict.mask.learn_volatile(self._runs)
         varying = verdict.mask.variations(self._runs)
         racy = {field: values for field, values in varying.items() if _is_race(field, values)}
@@ -379,7 +379,9 @@ class Baseline:
         runs: list[Record] = []
         repeated = None
         while not repeated and (batch := seeds[len(runs) : len(runs) + self.jobs]):
-            runs += self._run_long(batch)
+            runs += (
+                self._run_against(runs[0], batch) if runs and real_time else self._run_long(batch)
+            )
             reference = runs[0]
             differing = (run for run in runs if self._racy_differences(run, reference, racy))
             repeated = next(differing, None)
@@ -408,53 +410,8 @@ class Baseline:
         ]
 
 
-def _slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | None) -> str:
-    checks = sorted(test.without), sorted(test.logged_keys), len(test.expect), len(test.always)
-    return cache.slot(len(test.steps), checks, seed, timing)
-
-
-def _first_run(
-    cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
-) -> Record:
-    """Make a run with the first seed, or read it. Only runs that pass are kept."""
-    slot = _slot(cache, test, 1, timing)
-    if (record := cache.load(slot)) is None:
-        record = run_once(test, 1, mask=mask, timing=timing)
-        if not _failures(record):
-            cache.save(slot, record)
-    return record
-
-
 def _writes(record: Record) -> set[tuple[str, str]]:
     return {(line.verb, line.resource) for line in record.lines if is_write(line)}
-
-
-def _without_standing_objects(
-    cache: Cache, test: OperatorTest, first: Record, mask: Mask
-) -> tuple[Record, Mask]:
-    """Mask the standing objects: those that the operator creates even if the user does nothing.
-
-    Returns the first run, repeated if such objects had counted as leaks in it, and the new mask.
-    """
-    timing = first.timing or initial_timing(test)
-    steps_s = (
-        max(moment.at_s for moment in first.moments if moment.step <= len(test.steps))
-        / test.operator.pace
-    )
-    timing = evolve(timing, learned=True, steps_s=(steps_s,))
-    idle = _first_run(cache, variant(test, ()), timing=timing)
-    known = mask.standing
-    mask = mask.learn_standing(idle)
-    if any(key.resource in first.leaks for key in mask.standing - known):
-        first = _first_run(cache, test, mask=mask, timing=first.timing)
-    return first, mask
-
-
-def _change_is_time_driven(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
-    """Check whether a later restart changes nothing: then time caused the change, as by a TTL."""
-    timing = first.timing or initial_timing(test)
-    later = _first_run(cache, test, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
-    return "idempotent" not in later.violations and not _failures(later)
 
 
 def _is_race(field: Field, values: list[str]) -> bool:
@@ -468,10 +425,6 @@ def _is_race(field: Field, values: list[str]) -> bool:
     bookkeeping = "kopf" in path and is_annotation(path)
     few_outcomes = len(set(values)) <= max(2, len(values) // 2)
     return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
-
-
-def _failures(record: Record) -> set[str]:
-    return record.violations.keys() - set(WARNINGS)
 
 
 def _collided(record: Record, alone: Record) -> bool:

@@ -111,7 +111,8 @@ class _CommandRun(OperatorRun):
     async def set_up(self) -> None:
         await super().set_up()
         harmless_s = self._timing.lease_s / 6  # A leader renews that much later, and still in time.
-        self._waiter.stride_s = min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
+        if self._faults:
+            self._waiter.stride_s = min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
 
     def suspend(self) -> bool:
         self._skipping.close()

@@ -76,8 +76,9 @@ class Attempt:
         candidates = [smallest, smallest] if self.test.operator.real_time else [smallest]
         if smallest != faults:
             candidates.append(faults)
+        proven = () if record.has_coarse_jumps else SAFETY
         safety = [
-            evolve(finding, repeats=False) for finding in unexplained if finding.invariant in SAFETY
+            evolve(finding, repeats=False) for finding in unexplained if finding.invariant in proven
         ]
         recovery_s = 0.0
         for index, candidate in enumerate(candidates):
@@ -99,9 +100,11 @@ class Attempt:
         flaky = [
             evolve(finding, repeats=False)
             for finding in unexplained
-            if finding.invariant not in SAFETY
+            if finding.invariant not in proven
         ]
-        return Outcome(record, safety, () if recovery_s else flaky, recovery_s)
+        if recovery_s:  # Slowness explains all but a violation of safety.
+            flaky = [finding for finding in flaky if finding.invariant in SAFETY]
+        return Outcome(record, safety, flaky, recovery_s)
 
     def findings(self, record: Record, faults: Faults) -> Iterator[Diagnosis]:
         """Describe each violation of a run, with those of its ``faults`` that were injected."""

@@ -225,6 +225,7 @@ class Record:
         revisions: The object that each resourceVersion was issued for.
         refusals: The time and the target of each connection that the operator failed to make.
         supplied: The objects that the setup and the steps applied.
+        has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
     """
 
@@ -243,6 +244,7 @@ class Record:
     refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
+    has_coarse_jumps: bool = field(default=False, kw_only=True)
 
     breaches = OldAttribute()
     struck = OldAttribute()

@@ -244,7 +244,7 @@ class OperatorRun(ClusterRun[Record]):
             steps, self._fault_free, self._mask, self._timing = variant
             self.record.timing = self._timing
             if steps is not None:
-                self._test.steps = steps
+                self._test.steps = list(steps)
                 self._test.expect = ()  # They hold only for the original steps.
 
     @property

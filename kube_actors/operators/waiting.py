@@ -135,6 +135,7 @@ class Waiter:
         """Wait on skipped time until anything is recorded, for at most two quiet periods."""
         observer, quiet_s = self._observer, self._test.quiet_s
         is_silent = anyio.current_time() >= observer.last_work_s + quiet_s
+        self._record.has_coarse_jumps |= is_silent and self.stride_s > 0
         with (
             coarse_jumps(self.stride_s if is_silent else 0),
             anyio.move_on_after(2 * quiet_s if is_silent else quiet_s),

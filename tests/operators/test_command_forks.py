@@ -8,11 +8,12 @@ from kube_actors.operators import (
     InjectionPoint,
     OperatorTest,
     checkpoints,
+    confirmation,
     read_deployment,
     run_once,
 )
 from kube_actors.operators.comparison import Mask
-from kube_actors.operators.record import Timing
+from kube_actors.operators.record import Record, Timing
 from tests.operators.deployment.test_pod import EXPECTED, as_process
 from tests.operators.widgets import manifests, widget
 
@@ -41,3 +42,16 @@ def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
     node = next(key for key in fault_free.end if key.resource == "nodes")
     booted, first, second = (run.end[node]["metadata"]["uid"] for run in (fault_free, *runs))
     assert booted != first == second
+
+
+@pytest.mark.parametrize(("is_coarse", "counts"), [(False, (1, 0)), (True, (0, 1))])
+def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
+    monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
+) -> None:
+    monkeypatch.setattr(confirmation, "run_once", lambda *_, **__: Record(0, lasted_s=9))
+    record = Record(0, happened={0}, has_coarse_jumps=is_coarse)
+    record.violate("always", "there are two primaries")
+    attempt = confirmation.Attempt(OperatorTest(Command("true")), Record(0), Mask())
+    plan = confirmation.Plan(0, (InjectionPoint("kill:operator", 1),), "")
+    outcome = attempt.confirm(plan, record, ())
+    assert (len(outcome.confirmed), len(outcome.unconfirmed)) == counts

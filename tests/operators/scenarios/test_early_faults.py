@@ -3,13 +3,14 @@
 import asyncio
 from contextlib import suppress
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import yaml
 
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
-from kube_actors.operators import OperatorTest, Program, Verdict, search, search_scenarios
+from kube_actors.operators import OperatorTest, Program, Verdict, baseline, search, search_scenarios
 from kube_actors.operators.scenarios import campaign
 from tests.operators.corpus import SETUP
 from tests.operators.test_verdicts import Reconcile, child, polling
@@ -74,3 +75,13 @@ def test_progress_hears_of_a_finding_before_the_other_fault_free_runs(run_search
     test = databases(create_both, expect="{kind: ConfigMap, metadata: {name: third}}")
     with pytest.raises(InterruptedError, match="expect in 1 run"):
         run_search(test, progress=progress)
+
+
+def test_race_in_real_time_is_confirmed_by_the_first_schedule_that_shows_it_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    test, runs = databases(claim_twice), Mock(wraps=baseline.run_once)
+    monkeypatch.setattr(test.operator, "real_time", True)
+    monkeypatch.setattr(baseline, "run_once", runs)
+    (race,) = search(test).findings
+    assert (list(race.record.violations), runs.call_count) == (["race"], 5 + 2)
