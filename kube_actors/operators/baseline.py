@@ -23,6 +23,7 @@ from kube_actors.operators.definition import InvalidTest, OperatorTest, StepReje
 from kube_actors.operators.fields import COUNT, Difference, field_rank, is_annotation
 from kube_actors.operators.first_run import cache_slot, failures, make_first_run
 from kube_actors.operators.goal import unfinished_work
+from kube_actors.operators.grouping import add_finding
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
@@ -134,9 +135,10 @@ class Baseline:
             self.verdict = earlier
             self.usable = False
             return False
-        known = {finding.cause for finding in earlier.findings}
-        new = [finding for finding in self.verdict.findings if finding.cause not in known]
-        self.verdict.findings = earlier.findings + new
+        findings = list(earlier.findings)
+        for finding in self.verdict.findings:
+            add_finding(findings, finding)
+        self.verdict.findings = findings
         self.verdict.test = earlier.test
         return True
 

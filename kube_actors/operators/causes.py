@@ -50,7 +50,8 @@ class Cause:
     ``symptom`` describes the violation without numbers and values. If the final state was wrong,
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
     restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
-    ``exception`` is the signature of the error that the operator ended with.
+    ``exception`` is the signature of the error that the operator ended with. ``secrets`` are the
+    Secrets in the lines that leaked a value.
     """
 
     invariant: str
@@ -61,6 +62,7 @@ class Cause:
     interrupted: str = ""
     exception: str = ""
     logged_error: bool = False
+    secrets: frozenset[str] = frozenset()
 
     @property
     def id(self) -> str:
@@ -80,6 +82,8 @@ class Cause:
 
     def explains(self, other: "Cause") -> bool:
         """Check whether another failed run, which may have more faults, has this cause."""
+        if self.secrets & other.secrets:
+            return True
         if self.exception and other.exception:
             return self.exception == other.exception or self.same_trigger(other)
         is_alike = self.same_symptom(other) and self._gave_up == other._gave_up
@@ -140,7 +144,8 @@ def cause_of(
     if not differences:
         text = record.violations[invariant].text
         symptom = _PARTICULARS.sub("", text).strip()
-        return Cause(invariant, "", symptom, *course)
+        secrets = _secrets_logged_with(text, record) if invariant == "no-secret-logged" else ()
+        return Cause(invariant, "", symptom, *course, frozenset(secrets))
     key, path, actual, expected = differences[0]
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
@@ -152,6 +157,13 @@ def first_fault_s(record: Record) -> float:
     """Return the time of a run's first fault, or 0 if it has none."""
     remarks = ((at_s, what) for at_s, _, what in record.moments if isinstance(what, Remark))
     return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
+
+
+def _secrets_logged_with(violation: str, record: Record) -> list[str]:
+    """Name the Secret that a violation is about, and the others in the same lines of the log."""
+    marker = f"‹{violation.removesuffix(' is in its output')}›"
+    lines = (line for line in record.log.splitlines() if marker in line)
+    return re.findall(r"‹\S+ of secrets (\S+?)›", " ".join((marker, *lines)))
 
 
 def _final_exception(errors: Sequence[LoggedError]) -> str:

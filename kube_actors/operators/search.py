@@ -27,7 +27,7 @@ from kube_actors.operators.injection_points import (
 )
 from kube_actors.operators.plans import PlanQueue, name_of
 from kube_actors.operators.record import Record
-from kube_actors.operators.verdict import Diagnosis, RunResult, Trigger, Verdict
+from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 from kube_actors.simulation import Lost, run_in_order
 
 _OVERLAP, _OVERLAPPING_MAX = 4, 16
@@ -344,11 +344,7 @@ class _Runs:
         if index is None:
             findings.append(self._with_run_details(finding, plan))
             return len(findings) - 1
-        known = findings[index]
-        symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
-        description = "; ".join(finding.record.injected)
-        trigger = Trigger(finding.faults, description, plan.replay, symptom, cause=finding.cause)
-        findings[index] = evolve(known, also=(*known.also, trigger))
+        findings[index] = findings[index].including(evolve(finding, replay=plan.replay))
         return index
 
     def _with_run_details(self, finding: Diagnosis, plan: Plan) -> Diagnosis:

@@ -12,7 +12,7 @@ from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.fields import COUNT, Difference, collapse
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
-from kube_actors.operators.logs import LoggedError, error_signatures, last_error
+from kube_actors.operators.logs import LoggedError, error_signatures, logged_errors
 from kube_actors.operators.record import INVARIANTS, Change, Record, Remark
 from kube_actors.operators.timing import describe_timing
 from kube_actors.serialization import printable
@@ -147,10 +147,20 @@ class Diagnosis:
         alike = bool(self.faults) == bool(other.faults)
         return alike and any(known.explains(cause) for known in self.causes)
 
+    def including(self, other: "Diagnosis") -> "Diagnosis":
+        """Return this finding with another failed run of the same cause."""
+        scenario = [f"scenario {other.scenario}"] if other.scenario else []
+        description = "; ".join((*scenario, *other.record.injected))
+        symptom = "" if self.cause.same_symptom(other.cause) else other.text
+        run = Trigger(other.faults, description, other.replay, symptom, other.scenario, other.cause)
+        return evolve(self, also=(*self.also, run))
+
     @property
     def error(self) -> LoggedError | None:
-        """The last exception that the operator logged, after the first fault if there is one."""
-        return last_error(self.record.output, first_fault_s(self.record))
+        """The last exception that the operator logged; with faults, the last that they caused."""
+        usual = error_signatures(self.reference.output) if self.faults and self.reference else ()
+        errors = reversed(logged_errors(self.record.output, first_fault_s(self.record)))
+        return next((error for error in errors if error.signature not in usual), None)
 
     @property
     def circumstances(self) -> list[str]:
@@ -214,6 +224,8 @@ class Diagnosis:
         if other_faults:
             situations = ", ".join(dict.fromkeys(cause.situation for cause in self.causes))
             lines.append(f"same cause ({situations}), in further runs: {other_faults}")
+        if symptoms := [*dict.fromkeys(run.symptom for run in self.also if run.symptom)]:
+            lines.append(f"its other symptoms: {_abbreviate(symptoms, '; ')}")
         if other_scenarios:
             lines.append(f"also in: {_abbreviate(other_scenarios, ', ')}")
         if self.replay:

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
+from kube_actors.operators.grouping import add_finding
 from kube_actors.operators.injection_points import parse_point
 from kube_actors.operators.logs import last_error, split_log
 
@@ -51,6 +52,23 @@ def test_an_exception_joins_different_symptoms(one, other, usual, same):
 def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
     known = failed("crash-after", "secrets", traceback(7))
     assert known.explains(failed("api-status:500", "secrets", other)) == same
+
+
+@pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
+def test_leaks_of_one_secret_or_in_one_line_are_one_cause(secret, same):
+    def leak(key):
+        record = Record(0, log="‹id of secrets n/a›,‹key of secrets n/b›\n‹key of secrets n/c›")
+        record.violate("no-secret-logged", f"{key} is in its output")
+        return Diagnosis("no-secret-logged", (), record)
+
+    findings = [leak("id of secrets n/a")]
+    add_finding(findings, leak(f"key of secrets n/{secret}"))
+    assert ("its other symptoms: key of" in str(findings[0])) == same
+
+
+def test_an_error_that_every_run_logs_is_not_shown_as_the_last_exception():
+    finding = failed("crash-after", "pods", traceback(7, "OSError") + traceback(8), traceback(8))
+    assert finding.error.text.startswith("OSError")
 
 
 FRAMES = [{"filename": "main.py", "lineno": 7}, {"filename": "api.py", "lineno": 3}]

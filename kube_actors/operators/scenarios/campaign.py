@@ -18,12 +18,12 @@ from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.confirmation import Attempt, Plan
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
+from kube_actors.operators.grouping import add_finding, index_of_cause
 from kube_actors.operators.injection_points import InjectionPoint, find_points
 from kube_actors.operators.paths import ORACLE
 from kube_actors.operators.record import Record
 from kube_actors.operators.run import check_start, run_once
 from kube_actors.operators.scenarios.generation import MID_RECONCILE, OWN, Scenario, generate
-from kube_actors.operators.scenarios.grouping import add_finding, index_of_cause
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
 from kube_actors.operators.search import Progress, confirm, default_jobs, search
@@ -345,7 +345,9 @@ class _Campaign:
             return
         self._passed[re.split("[:#]", scenario.name)[0]] += 1
         if probe.finding:
-            add_finding(verdict.findings, evolve(probe.finding, scenario=scenario.name))
+            reference = probe.finding.reference or verdict.fault_free
+            located = evolve(probe.finding, scenario=scenario.name, reference=reference)
+            add_finding(verdict.findings, located)
         if probe.warning:
             add_finding(verdict.warnings, evolve(probe.warning, scenario=scenario.name))
         if with_faults and record and not failures(record):

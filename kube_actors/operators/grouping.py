@@ -1,11 +1,9 @@
-"""Groups the findings of different scenarios by their cause."""
+"""Groups the findings of different runs and scenarios by their cause. Pure."""
 
 from collections.abc import Sequence
 
-from attrs import evolve
-
 from kube_actors.operators.paths import ORACLE
-from kube_actors.operators.verdict import Diagnosis, Trigger
+from kube_actors.operators.verdict import Diagnosis
 
 
 def index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
@@ -32,11 +30,5 @@ def add_finding(findings: list[Diagnosis], finding: Diagnosis) -> int:
     if (index := index_of_cause(findings, finding)) is None:
         findings.append(finding)
         return len(findings) - 1
-    known = findings[index]
-    description = "; ".join((f"scenario {finding.scenario}", *finding.record.injected))
-    symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
-    trigger = Trigger(
-        finding.faults, description, finding.replay, symptom, finding.scenario, finding.cause
-    )
-    findings[index] = evolve(known, also=(*known.also, trigger))
+    findings[index] = findings[index].including(finding)
     return index
