@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import posix
 import signal
 import subprocess
 import sys
@@ -80,7 +81,12 @@ def _watch_subprocesses(popen: Any) -> None:
         if name in _API_CLIENTS:
             kernel.reject(f"it runs {name}, which cannot reach the simulated API server,")
         process._guest_origin = name + location(or_library=True)
-        real_init(process, args, *more, **options)
+        # Popen reads a pipe until the exec, and the kernel wakes only for children that it knows.
+        scheduled_read, os.read = os.read, posix.read
+        try:
+            real_init(process, args, *more, **options)
+        finally:
+            os.read = scheduled_read
         kernel.subprocesses.append(process)
         _children[process.pid] = process
         if not importing_library() and (where := location()):
