@@ -5,7 +5,7 @@ Such an operator ends in the same unfinished state with and without faults, so a
 
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -14,7 +14,7 @@ import orjson
 from kube_actors.api import Object
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import fields_of
-from kube_actors.operators.logs import last_error
+from kube_actors.operators.logs import LogLine, last_error
 from kube_actors.operators.record import NOISE, Key, Record, Remark, is_custom, is_write, key_of
 from kube_actors.operators.retries import UNREACHABLE, endless_retries
 from kube_actors.operators.work import real_work
@@ -24,6 +24,7 @@ _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", 
 _GOOD_CONDITIONS = ("Ready", "Available", "Reconciled", "Synced")
 _BAD_CONDITIONS = ("Failed", "Degraded", "Stalled", "ReplicaFailure")
 _GAVE_UP = re.compile(r"' failed (permanently|with an exception and will stop)")
+_PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError")
 _DIALLED = re.compile(r"(?<=the operator's )(lookup of|connection to) [^\s:]+")
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
 _MESSAGE_MAX = 160
@@ -48,9 +49,15 @@ def unmet_goals(record: Record, steps: int) -> list[str]:
     if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
         problems.append(_shorten(permanent_failures[-1].text))
     writes = [at_s for at_s, _, event in record.moments[:end] if _is_successful_write(event)]
+    lines = without_probes(lines)
     if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
         problems.append(f"its last action was to log {_shorten(error.text)}")
     return problems
+
+
+def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
+    """Drop kopf's complaints that it may not list CRDs, without which it works all the same."""
+    return [line for line in lines if not _PROBE.search(line.text)]
 
 
 def unfinished_work(record: Record, steps: int) -> list[str]:

@@ -26,7 +26,7 @@ _REMEDIES = (
     ),
     (
         r"(?i)No such file or directory",
-        "mount the file through --from; with --python, --workdir and --copy give it its image's",
+        "mount the file through --from, or give it with --copy or --certificate",
     ),
     (
         r"(?i)simulated world|operator's (lookup|connection)|no stand-in|dial tcp|no such host",
@@ -38,7 +38,9 @@ _REMEDIES = (
 def describe_start_failure(record: Record) -> str:
     """Return the cause, the end of the operator's output and a remedy."""
     cause = record.violations["alive"].text
-    lines = [line[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][-_LINES_MAX:]
+    lines = [line.expandtabs(4)[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][
+        -_LINES_MAX:
+    ]
     output = ["its last output:", *(f"    {line}" for line in lines)] if lines else []
     remedy = _remedy(record, cause, "\n".join(lines))
     return "\n".join((f"the operator does not start: {cause}", *output, f"remedy: {remedy}"))

@@ -377,7 +377,7 @@ def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
         ({"metadata": {"finalizers": ["a"]}, "spec": {"limits": {}}}, Grade.IDLE),
         ({"metadata": {"annotations": {"a.io/last-handled-configuration": "{}"}}}, Grade.IDLE),
         ({"status": {"observedGeneration": 1}}, Grade.IDLE),
-        ({"status": {"phase": "Failed"}}, Grade.FAILS),
+        ({"status": {"phase": "Failed"}}, Grade.UNFINISHED),
         ({"status": {"url": "a"}}, Grade.STATUS),
         ({"metadata": {"labels": {"a": "b"}}}, Grade.WORKS),
     ],

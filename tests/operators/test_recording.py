@@ -223,3 +223,10 @@ def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder
     operator = script(folder, main, files={"/settings/name": "reached"}).in_real_time()
     run = run_once(OperatorTest(operator, **QUICK), 1)
     assert "reached" in {key.name for key in run.end}, run.log
+
+
+def test_installed_objects_that_are_the_only_inputs_arrive_anew():
+    session, sample = Session(), config("a", data={"x": "1"})
+    session.store("a", sample)
+    session.call("patch", "a", sample)
+    assert session.steps(sample) == ["delete configmaps/a -n default", {"apply": [sample]}]

@@ -39,7 +39,7 @@ _TO_COMPLETE = (
     "env: {NAME: VALUE}    # its variables",
     "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
 )
-_MERGED = ("env", "set", "values", "setup", "copy", "ignore")
+_MERGED = ("env", "set", "values", "setup", "copy", "certificate", "ignore")
 _OPTIONS = (
     click.option(
         "--config",
@@ -308,7 +308,10 @@ def _file_text(ctx: click.Context) -> str:
     options: dict[str, Any] = {}
     for name, value in _settings(ctx):
         is_list = name == _ARGUMENTS or _parameters(ctx)[name].multiple
-        if name not in _ONE_RUN:
+        if isinstance(number := _given(ctx)[name], int | float) and not isinstance(number, bool):
+            if name not in _ONE_RUN:
+                options[name] = int(number) if number % 1 == 0 else number
+        elif name not in _ONE_RUN:
             options[name] = [*options.get(name, ()), value] if is_list else value
     heading = "# The options of `kube-actors test`. Paths are relative to where it runs.\n"
     return heading + dump_yaml(options)

@@ -34,6 +34,13 @@ _OPTIONS = (
         help="With --from: the operator's Deployment, if there are several.",
     ),
     click.option(
+        "--certificate",
+        "certificates",
+        multiple=True,
+        metavar="/PATH",
+        help="With --from: put the webhooks' certificate here, or their key if the name has `key`.",
+    ),
+    click.option(
         "--no-args", is_flag=True, help="With --from: do not pass the container's arguments."
     ),
     click.option(
@@ -63,7 +70,10 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
     names = ("values", "settings", "namespace", "workload", "no_args", "host_network")
     sources, given = options.pop("sources"), [options.pop(name) for name in names]
     values, settings, namespace, workload, no_args, host_network = given
+    certificates = options.pop("certificates")
     if not sources:
+        if certificates:
+            raise click.UsageError("--certificate needs --from")
         if any(given):
             raise click.UsageError(
                 "--values, --set, --namespace, --deployment, --no-args and --host-network "
@@ -80,6 +90,7 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
             settings=settings,
             no_args=no_args,
             host_network=host_network,
+            certificates=certificates,
         )
     except (ValueError, OSError, StatusError) as error:
         raise click.UsageError(f"--from: {error}") from None

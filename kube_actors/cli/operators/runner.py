@@ -57,8 +57,8 @@ def make_runner(
         return operators.Program(
             python, env, args=arguments, interpreter=interpreter, workdir=workdir, copies=copies
         )
-    for flag, value in (("--interpreter", interpreter), ("--workdir", workdir), ("--copy", copies)):
+    for flag, value in (("--interpreter", interpreter), ("--workdir", workdir)):
         if value:
             raise click.UsageError(f"{flag} needs --python")
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
-    return operators.Command(line or "", env, pace, skip_idle=skip_idle)
+    return operators.Command(line or "", env, pace, skip_idle=skip_idle, copies=copies or None)

@@ -46,7 +46,7 @@ _SEEDS = 20
     "--copy",
     multiple=True,
     metavar="SOURCE:/PATH",
-    help="With --python: give the operator a file or directory at this path, as its image does.",
+    help="Give the operator a file or directory at this path, as its image does.",
 )
 @click.option("--build", metavar="COMMAND", help="Run this command once, to build the operator.")
 @click.option("--env", multiple=True, metavar="NAME=VALUE", help="Set a variable for the operator.")

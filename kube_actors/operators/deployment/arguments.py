@@ -10,7 +10,7 @@ _SHELLS = ("sh", "bash", "ash", "dash")
 _WRAPPERS = ("exec", "env", "tini", "dumb-init", "catatonit", "--")
 _LAUNCHERS = ("uv", "poetry", "pipenv", "pdm")
 _INTERPRETER = re.compile(r"python[\d.]*|pypy[\d.]*|node|java|ruby|dotnet")
-_OPTIONS_WITH_VALUE = ("-W", "-X", "-cp", "-classpath")
+_OPTIONS_WITH_VALUE = ("-W", "-X", "-cp", "-classpath", "-r", "--require")
 _ASSIGNMENT = re.compile(r"\w+=")
 _VARIABLE = re.compile(r"'[^'\n]*'|\$([A-Za-z_]\w*)|\$\{(\w+)(?::?[-=]([^}]*))?\}")
 
@@ -41,6 +41,9 @@ def split_command(words: Sequence[str], env: Mapping[str, str]) -> tuple[list[st
     """
     remaining = _strip_wrappers(list(words), env)
     program = []
+    if remaining and remaining[0] in ("npm", "yarn", "pnpm"):
+        end = 3 if remaining[1:2] == ["run"] else 2
+        return remaining[:end], [word for word in remaining[end:] if word != "--"]
     if remaining and _INTERPRETER.fullmatch(_basename(remaining[0])):
         remaining = remaining[1:]
         while remaining and remaining[0].startswith("-"):

@@ -29,6 +29,10 @@ class Certificates:
             return self.serving.key_pem
         return self.authority_pem if name.startswith("ca") else self.serving.certificate_pem
 
+    def files(self, paths: Sequence[str]) -> dict[str, bytes]:
+        """Return the ``file`` for each path."""
+        return {path: self.file(path.rpartition("/")[2]) for path in paths}
+
     def secret(self, namespace: str, name: str, keys: Sequence[str] = ()) -> Object:
         """Return a TLS Secret with the data keys of cert-manager and certgen, plus ``keys``."""
         names = ("tls.crt", "tls.key", "ca.crt", "cert", "key", "ca", *keys)

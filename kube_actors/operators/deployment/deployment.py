@@ -12,7 +12,9 @@ from attrs import field, frozen
 from kube_actors.api import BUILTIN, Kind, Object
 from kube_actors.api.schema import validate_structure
 from kube_actors.operators.deployment.certificates import client_configs, make_certificates
+from kube_actors.operators.deployment.placeholders import fill_placeholders
 from kube_actors.operators.deployment.rendering import find_chart, in_install_order, render
+from kube_actors.operators.deployment.volumes import move_shared_tmp
 from kube_actors.operators.deployment.webhooks import drop_foreign_webhooks
 from kube_actors.operators.runners import given_arguments
 
@@ -27,7 +29,7 @@ _TOOL_IMAGE = re.compile(
 _IDLE_COMMAND = re.compile(r"\bsleep (inf|\d{4})|\btail .*-[fF]|\bwhile (true|:)|^\S*\b(ba)?sh$")
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _CERTIFICATE_DIRECTORY = "/tmp/k8s-webhook-server/serving-certs"
-"""The default of controller-runtime, where OLM mounts a certificate."""
+"""The default of controller-runtime."""
 
 
 @frozen
@@ -70,6 +72,7 @@ def read_deployment(
     settings: Sequence[str] = (),
     no_args: bool = False,
     host_network: bool = False,
+    certificates: Sequence[str] = (),
 ) -> Deployment:
     """Render an operator's installation, and find the operator in it.
 
@@ -81,6 +84,7 @@ def read_deployment(
         settings: Helm's ``--set`` expressions.
         no_args: Do not pass the container's arguments to the operator.
         host_network: Whether a ``Command`` shares this machine's network.
+        certificates: Further absolute paths of the webhooks' certificate, key or authority.
 
     Raises:
         ValueError: It cannot be rendered, or it is not clear which workload is the operator.
@@ -90,8 +94,11 @@ def read_deployment(
     sources = source if isinstance(source, list | tuple) else [source]
     if (values or settings) and not any(map(find_chart, sources)):
         raise ValueError("--values and --set need a Helm chart")
+    if relative := [path for path in certificates if not path.startswith("/")]:
+        raise ValueError(f"--certificate takes an absolute path, not {relative[0]!r}")
     files = [Path(path) for path in values]
     rendered = deepcopy(render(source, namespace=namespace, values=files, settings=settings))
+    filled = fill_placeholders(list(filter(_builtin_kind, rendered)), namespace or "default")
     unknown_fields = list(filter(None, map(_validate_and_prune, rendered)))
     workload_name, _, container_name = name.partition("/")
     workload = _find_workload(rendered, workload_name)
@@ -102,19 +109,25 @@ def read_deployment(
         )
     namespace = workload_namespace or namespace or "default"
     objects, notes = _installable(rendered, namespace)
-    notes += unknown_fields
+    notes += [*filled, *unknown_fields]
     if workload is None:
         notes.append("the manifests have no Deployment, so the operator has all permissions")
         installed = with_namespaces(in_install_order(objects), [namespace])
+        mounted = make_certificates([]).files(certificates) if certificates else {}
         return Deployment(
-            installed, namespace, notes=notes, host_network=host_network, origin=origin
+            installed,
+            namespace,
+            files=mounted,
+            notes=notes,
+            host_network=host_network,
+            origin=origin,
         )
     pod = _operator_pod(workload, container_name, notes)
     workload["spec"]["replicas"] = 0
     pod_templates = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
     if note := drop_foreign_webhooks(objects, pod, pod_templates):
         notes.append(note)
-    secrets, mounted = _provide_certificates(rendered, pod)
+    secrets, mounted = _provide_certificates(rendered, pod, certificates)
     objects += [*secrets, *_companions(pod, objects)]
     installed = with_namespaces(in_install_order(objects), [namespace])
     return Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
@@ -236,6 +249,10 @@ def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object
         is_namespaced = kind.namespaced if kind else scope != "Cluster"
         if is_namespaced:
             obj["metadata"]["namespace"] = obj["metadata"].get("namespace") or namespace
+        if kind and kind.kind == "ClusterRoleBinding":
+            for subject in obj.get("subjects") or ():
+                if subject.get("kind") == "ServiceAccount" and not subject.get("namespace"):
+                    subject["namespace"] = namespace
         # An unknown kind of a built-in group is a mistake, which the API reports.
         if obj["kind"] != "APIService" and (scope or group in builtin_groups):
             installable.append(obj)
@@ -268,6 +285,7 @@ def _operator_pod(workload: Object, container_name: str, notes: list[str]) -> Ob
     ]
     if others := [name for name in others if name != chosen]:
         notes.append(f"the operator is container {chosen}; not run: {', '.join(others)}")
+    notes += move_shared_tmp(containers[chosen], list(containers.values()))
     spec |= {"containers": [containers[chosen]], "serviceAccountName": _account(spec)}
     name = workload["metadata"].get("name", "")
     namespace = workload["metadata"]["namespace"]
@@ -309,7 +327,7 @@ def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
 
 
 def _provide_certificates(
-    objects: Sequence[Object], pod: Object
+    objects: Sequence[Object], pod: Object, paths: Sequence[str]
 ) -> tuple[list[Object], dict[str, bytes]]:
     """Make webhooks trust our authority; return the missing TLS Secrets and the pod's files."""
     configs = list(client_configs(objects))
@@ -329,7 +347,7 @@ def _provide_certificates(
             keys_by_secret[namespace, name] = [
                 item.get("key", "") for item in secret.get("items") or ()
             ]
-    if not configs and not keys_by_secret:
+    if not (configs or keys_by_secret or paths):
         return [], {}
     certificates = make_certificates([host for host in hosts if host and host.isascii()])
     for config in configs:
@@ -346,8 +364,6 @@ def _provide_certificates(
         for mount in pod["spec"]["containers"][0].get("volumeMounts") or ()
     )
     if not configs or any(mount.rstrip("/") == _CERTIFICATE_DIRECTORY for mount in mounts):
-        return new_secrets, {}
-    names = ("tls.crt", "tls.key")
-    return new_secrets, {
-        f"{_CERTIFICATE_DIRECTORY}/{name}": certificates.file(name) for name in names
-    }
+        return new_secrets, certificates.files(paths)
+    defaults = [f"{_CERTIFICATE_DIRECTORY}/{name}" for name in ("tls.crt", "tls.key")]
+    return new_secrets, certificates.files([*defaults, *paths])

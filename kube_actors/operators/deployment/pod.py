@@ -59,6 +59,7 @@ class Pod:
         for note in deployment.notes:
             self._stage.note(note)
         if not pod:
+            self._stage = evolve(self._stage, files=deployment.files)
             return
         metadata = pod["metadata"]
         (container,) = pod["spec"]["containers"]

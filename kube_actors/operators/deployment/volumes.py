@@ -15,6 +15,7 @@ from kube_actors.operators.record import mask_volatile
 _FILES_MAX, _BYTES_MAX = 1000, 1 << 20
 _READ_ONLY = {"configMap", "secret", "downwardAPI", "projected"}
 _TRANSIENT = re.compile(r"(\.(log(\.\d+)?|pid|lock|tmp|pyc)|-(wal|shm|journal))$")
+_TMP, _MOVED_TMP = re.compile(r"(?<![^\s=])/tmp(?![^/\s])"), "/tmp-volume"
 _LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
 
 
@@ -28,6 +29,32 @@ def writable_mounts(pod: Object) -> list[str]:
         if mount.get("name") in writable and not mount.get("readOnly")
     )
     return [path for path in paths if path != "/tmp"]
+
+
+def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
+    """Move a volume at /tmp that holds output for another container; return a note if so.
+
+    The machine's /tmp must stay visible. The container's variables and arguments move along.
+    """
+    mounts = [m for m in container.get("volumeMounts") or () if _TMP.match(m.get("mountPath", ""))]
+    if [mount["mountPath"].rstrip("/") for mount in mounts] != ["/tmp"]:
+        return []
+    others = (m for c in containers if c is not container for m in c.get("volumeMounts") or ())
+    variables = [
+        variable
+        for variable in container.get("env") or ()
+        if _TMP.search(variable.get("value") or "")
+        and not re.search("TE?MP(_?DIR)?$|HOME|CACHE|CERT", variable.get("name", ""))
+    ]
+    words = container.get("args") or []
+    is_shared = any(mount.get("name") == mounts[0].get("name") for mount in others)
+    if not (is_shared and (variables or any(map(_TMP.search, words)))):
+        return []
+    mounts[0]["mountPath"] = _MOVED_TMP
+    words[:] = [_TMP.sub(_MOVED_TMP, word) for word in words]
+    for variable in variables:
+        variable["value"] = _TMP.sub(_MOVED_TMP, variable["value"])
+    return [f"its shared volume is at {_MOVED_TMP} instead of /tmp"]
 
 
 def summarize(content: bytes) -> str:

@@ -76,6 +76,8 @@ class Candidates:
             ValueError: The user's own manifests cannot be rendered.
         """
         given = self.given
+        has_program = False
+        rendered: list[Object] = []
         for installation in self._installations(passed_over):
             deployment = self._read(installation) if installation or "from" in given else None
             extras = []
@@ -83,11 +85,20 @@ class Candidates:
                 extras.append(Choice("nodes", "3", "its source gives pods an anti-affinity"))
             if not _has_definitions([*(deployment.objects if deployment else ()), *self.setup]):
                 extras += (choice for choice, _ in self.definitions)
+                if rendered and not self.definitions:
+                    extras.append(Choice("setup", inline(rendered), "the installation's CRDs"))
+            elif deployment:
+                rendered = list(filter(defined_kinds, deployment.objects))
             if given.keys() & {"python", "operator"}:
                 yield Candidate(installation, [], extras, deployment)
                 continue
-            for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
-                yield Candidate(installation, program, extras, deployment)
+            try:
+                for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
+                    has_program = True
+                    yield Candidate(installation, program, extras, deployment)
+            except NotDiscovered:
+                if not has_program:
+                    raise
 
     @cached_property
     def definitions(self) -> list[tuple[Choice, list[Object]]]:
@@ -120,6 +131,7 @@ class Candidates:
             settings=(*chosen("set"), *given.get("set", ())),
             no_args="no-args" in given,
             host_network="host-network" in given,
+            certificates=tuple(given.get("certificate", ())),
         )
 
 

@@ -47,12 +47,26 @@ def parse_dockerfile(text: str) -> Image:
                     image.entrypoint = _command(arguments)
                 case "CMD":
                     image.cmd = _command(arguments)
-                case "COPY" | "ADD" if "--from" not in arguments:
+                case "COPY" | "ADD":
                     paths = re.sub(r"--\S+\s+", "", expanded)
                     *sources, target = _command(paths) if paths[0] == "[" else paths.split()
                     target = posixpath.join(image.workdir, target)
+                    if stage := re.search(r"--from=(\S+)", expanded):
+                        sources = _origins(stages.get(stage[1], Image()), sources)
                     image.copies += [(source, target) for source in sources]
     return image
+
+
+def _origins(stage: Image, paths: list[str]) -> list[str]:
+    """Return where in the context the paths of an earlier stage may come from, but for builds."""
+    return [
+        posixpath.join(source, relative)
+        for path in paths
+        if not re.search(r"venv|node_modules|/(bin|target)\b", path)
+        for source, target in stage.copies
+        if not (relative := posixpath.relpath(posixpath.join("/", path), target)).startswith("..")
+        and (relative != "." or not posixpath.splitext(source)[1])
+    ]
 
 
 def _command(text: str) -> list[str]:

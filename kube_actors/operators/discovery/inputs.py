@@ -164,6 +164,7 @@ class Inputs:
         for sample in self._of_kinds(kinds):
             own = [obj for obj in sample.objects if any(obj["kind"] == k.kind for k in kinds)]
             main = next((obj for obj in own if any(map(self._is_marker, _keys(obj)))), None)
+            main = main or next((obj for obj in own if _is_selected(obj, seen)), None)
             if main:
                 marked.append(
                     fitted(main, [main] if _installs(sample) else sample.objects, sample, seen)
@@ -249,6 +250,18 @@ def _made_up(kinds: dict[str, str], marker: dict[str, str], seen: Observation) -
 def _keys(obj: Object) -> list[str]:
     maps = (obj["metadata"].get(field) for field in ("labels", "annotations"))
     return [key for keys in maps if isinstance(keys, dict) for key in keys]
+
+
+def _is_selected(obj: Object, seen: Observation) -> bool:
+    """Check whether an object has a label that a watch of its kind asks for."""
+    kind, keys = seen.kind_of(obj), set(_keys(obj))
+    selectors = (watch.selector for watch in (seen.watches_of(kind) if kind else ()))
+    return any(
+        keys.intersection(re.split("[,= ]", selector))
+        and isinstance(labels := obj["metadata"].get("labels"), dict)
+        and _selected(labels, selector) == labels
+        for selector in selectors
+    )
 
 
 def _installs(sample: Sample) -> bool:

@@ -9,13 +9,14 @@ from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.operators.deployment import defined_kinds
-from kube_actors.operators.goal import outside_calls, unmet_goals
+from kube_actors.operators.goal import outside_calls, unmet_goals, without_probes
 from kube_actors.operators.logs import last_error
 from kube_actors.operators.record import NOISE, Record, is_write, key_of
 from kube_actors.operators.work import Work, real_work
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
+_PROBE = re.compile("(list|watch) customresourcedefinitions")
 _STUCK = re.compile(
     "is unschedulable|^persistentvolumeclaims .* Pending"
     "|still fail|does not start|failed permanently|not found"
@@ -90,18 +91,20 @@ def served_kinds(objects: Sequence[Object]) -> list[Served]:
 
 
 class Grade(IntEnum):
-    """The reaction of an operator to an input. From ``FAULTY`` on, a test has a result."""
+    """The reaction of an operator to an input. From ``UNFINISHED`` on, a test has a result."""
 
     REJECTED = 0
     IDLE = 1
     FAILS = 2
     """It only reports an error."""
-    FAULTY = 3
+    UNFINISHED = 3
+    """It reports an error or needs a server, but writes something that runs can compare."""
+    FAULTY = 4
     """It crashes, spins or lacks a permission, which the test reports as a finding."""
-    STATUS = 4
-    STUCK = 5
+    STATUS = 5
+    STUCK = 6
     """It does real work, but cannot finish."""
-    WORKS = 6
+    WORKS = 7
 
 
 class Reaction(NamedTuple):
@@ -125,7 +128,8 @@ def assess(record: Record) -> Reaction:
     problems = [text for text in unmet_goals(record, step) if "it writes nothing" not in text]
     violations = [violation.text for violation in record.violations.values()]
     forbidden = [line for line in record.lines if line.code == 403 and line.resource not in NOISE]
-    denials = [f"`{line.about}` is forbidden to it" for line in forbidden]
+    forbidden = [line for line in forbidden if not _PROBE.fullmatch(line.about)]
+    denials = [f"`{line.about}` is forbidden to it" for line in forbidden[:1]]
     if work and not work[0].is_status:
         if stuck := [*violations, *filter(_STUCK.search, problems)]:
             return Reaction(Grade.STUCK, f"`{work[0].text}`, but {stuck[0]}", record)
@@ -133,13 +137,14 @@ def assess(record: Record) -> Reaction:
     if violations or any(is_write(line) or not record.wrote for line in forbidden):
         return Reaction(Grade.FAULTY, [*violations, *denials][0], record)
     calls = [f"it needs a server ({call})" for call in sorted(outside_calls(record))]
-    if problems := [*denials, *calls[:1], *problems]:
-        return Reaction(Grade.FAILS, "; ".join(problems[:2]), record)
+    failed = Grade.UNFINISHED if record.wrote else Grade.FAILS
+    if problems := [*calls[:1], *problems[:1], *denials]:
+        return Reaction(failed, "; ".join(problems[:2]), record)
     if work:
         return Reaction(Grade.STATUS, f"it writes only a status: `{work[0].text}`", record)
     text = "it does only bookkeeping" if record.wrote else "it writes nothing"
-    if error := last_error(record.output):
-        return Reaction(Grade.FAILS, f"{text}, and logs {error.text}", record)
+    if error := last_error(without_probes(record.output)):
+        return Reaction(failed, f"{text}, and logs {error.text}", record)
     return Reaction(Grade.IDLE, text, record)
 
 

@@ -10,7 +10,8 @@ from kube_actors.operators.deployment import Deployment, program_arguments, spli
 from kube_actors.operators.discovery import python
 from kube_actors.operators.discovery.dockerfile import Image, parse_dockerfile
 from kube_actors.operators.discovery.go import find_go_programs
-from kube_actors.operators.discovery.python import Layout
+from kube_actors.operators.discovery.languages import find_other_programs
+from kube_actors.operators.discovery.layout import Layout, copy_options
 from kube_actors.operators.discovery.repository import (
     Choice,
     NotDiscovered,
@@ -20,7 +21,7 @@ from kube_actors.operators.discovery.repository import (
 
 _IMAGE_ONLY_VARIABLE = re.compile(
     r"(PYTHON|PIP_|UV_|POETRY_|LC_|LD_|CGO|DEBIAN_|SSL_|KUBERNETES_).*"
-    r"|PATH|HOME|LANG|USER|VIRTUAL_ENV|GO(PATH|OS|ARCH|PROXY|FLAGS|111MODULE)"
+    r"|PATH|(JAVA_)?HOME|LANG|USER|VIRTUAL_ENV|GO(PATH|OS|ARCH|PROXY|FLAGS|111MODULE)"
 )
 _WATCH_VARIABLE = re.compile(r"WATCH(ED)?_NAMESPACES?")
 _WATCH_FLAG = re.compile(
@@ -28,7 +29,9 @@ _WATCH_FLAG = re.compile(
 )
 _PYTHON_OPERATOR = re.compile(r"(?m)^(import|from) (kopf|kubernetes|kr8s|lightkube|pykube)")
 _GO_OPERATOR = re.compile(r"controller-runtime|client-go/(informers|tools/cache)|knative\.dev")
-_LAUNCH = re.compile(r"^[ \t]*(exec .*|(?:\S*/)?(?:kopf run|python[\d.]*) .*)", re.MULTILINE)
+_LAUNCH = re.compile(
+    r"^[ \t]*(exec [^\d<>&].*|(?:\S*/)?(?:kopf run|python[\d.]*|node|java) .*)", re.MULTILINE
+)
 
 
 def find_programs(repository: Repository, deployment: Deployment | None) -> Iterator[list[Choice]]:
@@ -50,6 +53,8 @@ def find_programs(repository: Repository, deployment: Deployment | None) -> Iter
     is_python = _PYTHON_OPERATOR.search(repository.source)
     if is_python and not _GO_OPERATOR.search(repository.source):
         sources.append(sources.pop(0))
+    if not (own or (repository.sources(".go") and _GO_OPERATOR.search(repository.source))):
+        sources.append(finder.in_other_languages())
     for programs in (own, *sources):
         try:
             for program in programs:
@@ -109,11 +114,21 @@ class _Finder:
             yield from self._in_environments(layout, options, arguments)
 
     def in_go(self) -> Iterator[list[Choice]]:
-        layout, command, arguments = self._images[0]
+        executable = PurePosixPath(*self._images[0][1][:1]).name
+        return self._as_in_image(find_go_programs(self._repository, executable))
+
+    def in_other_languages(self) -> Iterator[list[Choice]]:
+        return self._as_in_image(find_other_programs(*self._images[0][:2]))
+
+    def _as_in_image(self, programs: Iterator[list[Choice]]) -> Iterator[list[Choice]]:
+        """Give processes the arguments, files and variables of their image."""
+        layout, _, arguments = self._images[0]
         own = self._without_pod_arguments(arguments)
-        for *options, last in find_go_programs(self._repository, PurePosixPath(*command[:1]).name):
+        for *options, last in programs:
             line = f"{last.value} {shlex.join(arguments if own is None else own)}".strip()
-            yield [*options, last._replace(value=line), *self._variables(layout)]
+            copies = copy_options(layout, [*arguments, *(layout.image.env | self._env).values()])
+            parts = (copy for copy in copies if not str(copy.value).startswith(".:"))
+            yield [*options, last._replace(value=line), *parts, *self._variables(layout)]
 
     def _without_pod_arguments(self, arguments: list[str]) -> list[str] | None:
         """Drop the arguments that the pod adds itself; None if the command does not end in them."""
@@ -124,7 +139,7 @@ class _Finder:
         self, layout: Layout, options: list[Choice], arguments: list[str]
     ) -> Iterator[list[Choice]]:
         mentions = [*arguments, *(layout.image.env | self._env).values()]
-        rest = [*python.copy_options(layout, mentions), *self._variables(layout)]
+        rest = [*copy_options(layout, mentions), *self._variables(layout)]
         for environment in python.find_environments(self._repository):
             yield [*python.with_console_script(options, environment), *environment, *rest]
 

@@ -7,70 +7,15 @@ import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
-from kube_actors.operators.discovery.dockerfile import Image
+from kube_actors.operators.discovery.layout import Layout
 from kube_actors.operators.discovery.repository import Choice, Repository
 
 _HANDLER = re.compile(r"^@kopf\.(on|timer|daemon|index)\b", re.MULTILINE)
 _CLIENT = re.compile(r"(import|from) (kopf|kubernetes|kr8s|lightkube|pykube|easykube|kube_actors)")
 _SCRIPT = re.compile(r"""([\w-]+)["']?\s*=\s*["']?[\w.]+:[A-Za-z_]""")
 _PROJECT = r"pyproject\.toml|setup\.(py|cfg)"
-
-
-class Layout:
-    """Maps the paths of an image to the repository. ``context`` is its Dockerfile's directory."""
-
-    def __init__(self, repository: Repository, image: Image, context: Path) -> None:
-        self.repository = repository
-        self.image = image
-        self.copies: list[tuple[PurePosixPath, Path]] = []
-        # A Dockerfile with no source beside it is built from the root, which "COPY ." then means.
-        has_source = any(
-            path.suffix == ".py" and context in path.parents for path in repository.files
-        )
-        bases = (context, Path()) if has_source else (Path(), context)
-        for source, target in reversed(image.copies):
-            paths = (Path(os.path.normpath(base / source.lstrip("/"))) for base in bases)
-            local = next(
-                (path for path in paths if os.path.exists(path) and ".." not in path.parts), None
-            )
-            if local:
-                name = local.name if local.is_file() and target.endswith(("/", "/.")) else ""
-                self.copies.append((PurePosixPath(target, name), local))
-
-    def copied(self, name: str) -> Path | None:
-        """Return the file or directory that the Dockerfile copies to a path."""
-        path = PurePosixPath(self.image.workdir, name)
-        for target, source in self.copies:
-            if not path.is_relative_to(target):
-                continue
-            local = source / path.relative_to(target)
-            if local.exists():
-                return local
-        return None
-
-    def file(self, name: str) -> Path | None:
-        """Return the file that is copied to a path, or else the one whose path ends most alike."""
-        if (local := self.copied(name)) and local.is_file():
-            return local
-        parts = PurePosixPath(name).parts
-        for start in range(len(parts)):
-            if file := self._file_ending_with(parts[start:]):
-                return file
-        return None
-
-    def module_root(self, module: str) -> Path | None:
-        """Return the directory from which a module of the repository is imported."""
-        *packages, name = module.split(".")
-        for last in ((name, "__main__.py"), (name, "__init__.py"), (f"{name}.py",)):
-            if file := self._file_ending_with((*packages, *last)):
-                return file.parents[len(packages) + len(last) - 1]
-        return None
-
-    def _file_ending_with(self, parts: tuple[str, ...]) -> Path | None:
-        files = self.repository.files
-        return next((path for path in files if path.parts[-len(parts) :] == parts), None)
 
 
 def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
@@ -178,7 +123,9 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
         script = os.path.join(os.path.dirname(python), program)
         program = os.path.relpath(program, workdir) if os.path.isfile(program) else script
     line = shlex.join([python, program, *arguments])
-    if environment and re.search(r"""["']python3?["' ]""", Repository().source):
+    if environment and re.search(
+        r"""["']python3?["' ]|subprocess|os\.(system|exec)""", Repository().source
+    ):
         line = f'env PATH={shlex.quote(os.path.dirname(python))}:"$PATH" {line}'
     if workdir != ".":
         line = f"cd {shlex.quote(workdir)} && exec {line}"
@@ -188,8 +135,13 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
         if name == "PYTHONPATH":
             moved = (os.path.relpath(path, workdir) for path in paths.split(os.pathsep))
             yield choice._replace(value=f"{name}={os.pathsep.join(moved)}")
-        elif choice.option in ("env", "no-args"):
+        elif choice.option in ("env", "no-args") or (choice.option == "copy" and _is_needed(name)):
             yield choice
+
+
+def _is_needed(copy: str) -> bool:
+    """Avoid a copy of the whole repository, unless the source names its path in the image."""
+    return not copy.startswith(".:") or copy[2:] in Repository().source
 
 
 def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
@@ -198,24 +150,6 @@ def _only_registers_handlers(program: str, arguments: Sequence[str]) -> bool:
     name = f"{arguments[0].replace('.', '/')}.py" if program == "-m" else program
     texts = (repository.text(path) for path in repository.files if path.match(name))
     return any(_HANDLER.search(text) and "__main__" not in text for text in texts)
-
-
-def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
-    """Yield the image's files that the source or ``mentions`` name by their absolute paths."""
-    repository = layout.repository
-    texts = [
-        *map(repository.text, repository.sources(".py")),
-        *(f'"{mention}' for mention in mentions),
-    ]
-    mentioned = {path for text in texts for path in re.findall(r"""["'=]((?:/\w[\w.-]*)+)""", text)}
-    for path in sorted(mentioned):
-        is_outermost = mentioned.isdisjoint(map(str, PurePosixPath(path).parents))
-        if is_outermost and (local := layout.copied(path)):
-            yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
-        elif is_outermost and path.count("/") > 1:
-            for target, source in layout.copies:
-                if target.is_relative_to(path):
-                    yield Choice("copy", f"{source}:{target}", "the Dockerfile copies it there")
 
 
 def find_environments(repository: Repository) -> list[list[Choice]]:

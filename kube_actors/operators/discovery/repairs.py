@@ -1,5 +1,6 @@
-"""Supplies what a trial has shown to be missing: objects, CRDs, variables and import paths."""
+"""Supplies what a trial has shown to be missing: objects, CRDs, files, variables and modules."""
 
+import os
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -30,8 +31,20 @@ _NO_KIND = re.compile(r'no matches for kind \\*"(\w+)\\*" in version \\*"([\w.-]
 _NO_GROUP = re.compile(r'kind"?[:=] ?"(\w+)\.([\w.-]+)".*?\b(\2/v\w+)')
 _UNSET = re.compile(
     r"(?i)KeyError|env(ironment)?[ _]?var|must be (set|defined)|not (set|defined)|required|missing"
+    r"|getenv|environ\b|unbound variable|unset|empty|NotPresent"
 )
-_VARIABLE = re.compile(r"\b[A-Z][A-Z\d]*(?:_[A-Z\d]+)+\b|\bNAMESPACE\b|(?<=KeyError: ')[A-Z]+(?=')")
+_VARIABLE = re.compile(r"\b[A-Z][A-Z\d]*(?:_[A-Z\d]+)+\b|\b[A-Z]{3,}\b|(?<=KeyError: ')[A-Z]+(?=')")
+_NOT_A_SETTING = re.compile(
+    r"KUBERNETES_(SERVICE|MASTER).*|KUBECONFIG|PATH|HOME"
+    r"|DEBUG|INFO|WARN(ING)?|ERROR|CRITICAL|FATAL|GET|POST|PUT|PATCH|DELETED?|ADDED|MODIFIED"
+)
+_REQUIRED_SETTING = re.compile(r"(?m)^(\w+)\n +[Ff]ield required|required key (\w+) missing")
+"""The errors of pydantic and envconfig, whose variables the source does not spell out."""
+_NO_KEY = re.compile(
+    r"""KeyError: '([\w.-]+)'|\bkey \\*["']?([\w.-]+)\\*["']? (?:not found|is missing)"""
+)
+_NO_FILE = re.compile(r"(?i)no such file|FileNotFound|NoSuchFile|does not exist")
+_PATH = re.compile(r"""(?<=[\s"'])(?:/[\w.-]+)+(?=[\s:"'\\]|$)""")
 _BAD_FLAG = re.compile(r"(?i)no such option|unrecognized arguments|flag provided but|unknown flag")
 
 
@@ -49,10 +62,15 @@ def repair_input(
         objects = [valid if obj == main else obj for obj in tried.objects]
         return evolve(tried, main=valid, objects=objects)
     namespace = main["metadata"].get("namespace", "")
-    keys = [text for field, text in _strings(main) if field.lower().endswith("key")]
+    keys = [text for field, text in _strings([*tried.objects]) if field.lower().endswith("key")]
+    if completed := _with_missing_key(tried, reaction.record.log):
+        return completed
+    absent = list(missing_objects(reaction.record, seen.kinds))
+    # An operator also looks for the objects that it is about to create.
+    blamed = [missing for missing in absent if missing.name in reaction.text.partition(": ")[2]]
     added = [
         obj
-        for missing in missing_objects(reaction.record, seen.kinds)
+        for missing in blamed or absent
         for obj in _supply(missing, namespace, keys or ("username", "password"), inputs)
     ]
     present = set(map(_name, tried.objects))
@@ -70,6 +88,21 @@ def repair_input(
     if not has_custom_group(main):
         objects = with_namespaces(objects)
     return evolve(tried, objects=objects, supplied=[*tried.supplied, *new])
+
+
+def _with_missing_key(tried: Input, log: str) -> Input | None:
+    """Add the key that the operator did not find to the supplied ConfigMaps and Secrets."""
+    keys = ["".join(groups) for groups in _NO_KEY.findall(log)]
+    objects = [
+        obj | {"data": made_up.minimal("v1", obj["kind"], {}, keys)["data"] | obj["data"]}
+        if keys
+        and obj["kind"] in ("ConfigMap", "Secret")
+        and _name(obj) in tried.supplied
+        and isinstance(obj.get("data"), dict)
+        else obj
+        for obj in tried.objects
+    ]
+    return evolve(tried, objects=objects) if objects != list(tried.objects) else None
 
 
 def _mended(obj: Object, error: str, seen: Observation) -> Object:
@@ -153,7 +186,7 @@ def repair_start(
 ) -> Iterator[Choice]:
     """Yield the options that may let an operator start, after a ``failure``."""
     repository = inputs.repository
-    output = "\n".join([*record.log.splitlines()[-30:], failure])
+    output = "\n".join([*record.log.splitlines()[-60:], failure])
     pod = test.deployment.pod if test.deployment else None
     record = evolve(record, log=output)
     for missing in missing_objects(record, served_kinds([])):
@@ -164,6 +197,8 @@ def repair_start(
         yield Choice("no-args", True, "it rejects the arguments of its container")
     if "serving-certs" in output and '"ENABLE_WEBHOOKS"' in repository.source:
         yield Choice("env", "ENABLE_WEBHOOKS=false", "its webhooks are not installed")
+    else:
+        yield from missing_files(output, repository)
     for module in re.findall(r"No module named '(\w+)'", output)[:1]:
         paths = (each for path in repository.sources(".py") for each in (path, *path.parents))
         root = next((str(path.parent) for path in paths if path.stem == module), None)
@@ -172,6 +207,28 @@ def repair_start(
             value = ":".join(filter(None, [*known, root]))
             yield Choice("env", f"PYTHONPATH={value}", f"{module} is there")
     yield from missing_variables(output, test.namespace, repository)
+
+
+def missing_files(output: str, repository: Repository) -> Iterator[Choice]:
+    """Yield a certificate, or the repository's likeliest file, for each that was not found."""
+    lines = "\n".join(filter(_NO_FILE.search, output.splitlines()))
+    for path in map(Path, dict.fromkeys(_PATH.findall(lines))):
+        if os.path.exists(path) or re.search(r"serviceaccount|\.kube|\.go$", str(path)):
+            continue
+        if path.suffix in (".crt", ".key", ".pem") or path.name in ("cert", "key"):
+            key = path.with_suffix(".key") if path.suffix == ".crt" else path
+            for each in dict.fromkeys((path, key)):
+                yield Choice("certificate", each.as_posix(), "it does not start without this")
+            continue
+        similar = [
+            each
+            for file in repository.files
+            for each in (file, file.parent)
+            if re.sub(r"[._-](example|sample|dist|default)\b", "", each.name) == path.name
+        ]
+        if similar:
+            local = max(similar, key=lambda each: each.parent.name == path.parent.name)
+            yield Choice("copy", f"{local}:{path}", "it does not start without this")
 
 
 def _keys_used(value: Any, name: str) -> Iterator[str]:
@@ -186,10 +243,11 @@ def _keys_used(value: Any, name: str) -> Iterator[str]:
 def missing_variables(output: str, namespace: str, repository: Repository) -> Iterator[Choice]:
     """Yield a value for each environment variable that the operator's output asks for."""
     lines = filter(_UNSET.search, output.splitlines())
-    for name in dict.fromkeys(name for line in lines for name in _VARIABLE.findall(line)):
-        is_ours = name.startswith(("KUBERNETES_SERVICE", "KUBERNETES_MASTER"))
-        if not is_ours and (
-            "NAMESPACE" in name or re.search(f"[\"']{name}[\"',]", repository.source)
+    required = ["".join(groups).upper() for groups in _REQUIRED_SETTING.findall(output)]
+    for name in dict.fromkeys([*required, *_VARIABLE.findall("\n".join(lines))]):
+        use = rf"""["']{name}["',]|(env\.|\$\{{?){name}\b"""
+        if not _NOT_A_SETTING.fullmatch(name) and (
+            "NAMESPACE" in name or name in required or re.search(use, repository.source)
         ):
             value = namespace if "NAMESPACE" in name else made_up.value_for(name)
             yield Choice(

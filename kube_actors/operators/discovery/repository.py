@@ -14,6 +14,7 @@ from kube_actors.serialization import InputError, parse_documents, read_text
 
 _FILES_MAX, _DEPTH_MAX = 50_000, 8
 _SKIPPED = ("vendor", "node_modules", "third_party", "site-packages", "__pycache__")
+_OTHER_SOURCES = (".js", ".mjs", ".ts", ".rs", ".java", ".kt", ".cs", ".rb", ".php", ".sh")
 _AUXILIARY = re.compile(r"(^|[/_.-])(tests?|testdata|e2e|examples?|samples?|docs?|hack|dev)(\b|_)")
 
 
@@ -90,8 +91,12 @@ class Repository:
 
     @cached_property
     def source(self) -> str:
-        """The text of the product's own source in Go and Python."""
-        return "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
+        """The text of the product's own source: in Go and Python, if that has a client."""
+        text = "\n".join(map(self.text, (*self.sources(".go"), *self.sources(".py"))))
+        if re.search(r"k8s\.io/|(import|from) (kopf|kr8s|\w*kube)", text):
+            return text
+        others = (path for suffix in _OTHER_SOURCES for path in self.sources(suffix))
+        return "\n".join([text, *map(self.text, others)])
 
     def sources(self, suffix: str) -> list[Path]:
         """Return the product's own source files."""
@@ -110,4 +115,6 @@ def _walk() -> Iterator[Path]:
             folders.clear()
             continue
         folders[:] = sorted(name for name in folders if name[0] != "." and name not in _SKIPPED)
+        if "target" in folders and "Cargo.toml" in names:
+            folders.remove("target")
         yield from (Path(folder, name) for name in names)

@@ -27,7 +27,7 @@ _INPUTS_MAX, _REJECTED_MAX = 16, 24
 _ALTERNATIVES_MAX = 3
 """The further inputs that are tried once the operator has done some work."""
 _LINE_MAX = 300
-_OF_PYTHON = ("python", "interpreter", "workdir", "copy")
+_OF_PYTHON = ("python", "interpreter", "workdir")
 _ISOLATION = Choice(
     "from",
     "{apiVersion: v1, kind: Namespace, metadata: {name: default}}",
@@ -103,9 +103,11 @@ class Selection:
             raise no_installation(errors)
         best = self._best()
         choices = [*best.candidate.choices, *best.inputs]
-        if not is_lenient and (best.grade is None or best.grade < Grade.FAULTY):
+        if not is_lenient and (best.grade is None or best.grade < Grade.UNFINISHED):
             prefix = "" if best.grade is None else "the operator starts, but does no real work: "
             raise NothingWorks(prefix + best.text, choices)
+        if best.grade is Grade.UNFINISHED:
+            self._show(f"nothing lets it finish; going on {shorten(best.text, _LINE_MAX)}")
         return choices
 
     def as_process(self) -> list[Choice] | None:
@@ -162,9 +164,13 @@ class Selection:
             if search.repairs:
                 self._show(f"  again with {', '.join(map(_describe, search.repairs))}")
                 self._results += [result] * (
-                    result.grade is not None and result.grade >= Grade.STATUS
+                    result.grade is not None and result.grade >= Grade.UNFINISHED
                 )
                 repaired = evolve(candidate, extras=[*candidate.extras, *search.repairs])
+                if not repaired.deployment and any(
+                    c.option == "certificate" for c in search.repairs
+                ):
+                    repaired = evolve(repaired, installation=[_ISOLATION])
                 search = _InputSearch(self._candidates, repaired, self._show)
             elif failure or search.is_finished:
                 return result
@@ -205,7 +211,7 @@ def _module(candidate: Candidate) -> list[str]:
 
 
 def _merit(grade: Grade | None) -> int:
-    return grade if grade and grade >= Grade.FAULTY else 0
+    return grade if grade and grade >= Grade.UNFINISHED else 0
 
 
 def _describe(choice: Choice) -> str:
@@ -245,10 +251,14 @@ class _InputSearch:
         self._start: Reaction | None = None
 
     def propose(self, choices: Iterator[Choice]) -> None:
-        """Add those repairs that are new, and that override no variable of the user."""
+        """Add those repairs that are new, and that override no variable of the user or the pod."""
         variables = tuple(
             f"{text.partition('=')[0]}=" for text in self._candidates.given.get("env", ())
         )
+        if (deployment := self.candidate.deployment) and deployment.pod:
+            env = deployment.pod["spec"]["containers"][0].get("env") or ()
+            names = {each.get("name") for each in env if each.get("value") or "valueFrom" in each}
+            variables += tuple(f"{name}=" for name in names - {"PYTHONPATH", "ENABLE_WEBHOOKS"})
         for choice in choices:
             known = [each[:2] for each in (*self.candidate.choices, *self.repairs)]
             if choice[:2] not in known and not str(choice.value).startswith(variables):
@@ -327,7 +337,13 @@ class _InputSearch:
 
 def _closeness(tried: Input, reaction: Reaction) -> tuple[int, ...]:
     """Rank an attempt. An error about a made-up object says little about the operator."""
-    return _merit(reaction.grade), bool(reaction.grade), not tried.is_made_up, reaction.grade
+    return (
+        _merit(reaction.grade),
+        bool(reaction.grade),
+        not tried.is_made_up,
+        reaction.grade,
+        len(tried.supplied),
+    )
 
 
 def _may_improve(grades: Sequence[Grade]) -> bool:

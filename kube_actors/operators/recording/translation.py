@@ -48,6 +48,7 @@ class _Translation:
         self._reads: list[Call] = []
         self._known: dict[Key, Object | None] = {}
         self._created: set[Key] = set()
+        self._applied_again: dict[Key, Object] = {}
         self._last_write_s = 0.0
         self._clean_up_from: int | None = None
 
@@ -81,6 +82,10 @@ class _Translation:
         if self._clean_up_from is not None:
             for entry in self._entries[self._clean_up_from :]:
                 entry.left_out = entry.left_out or _CLEAN_UP
+        if self._applied_again and all(entry.left_out for entry in self._entries):
+            # The installation holds the only inputs, so they must go before they can arrive.
+            self._entries += [Entry(self._command("delete", key)) for key in self._applied_again]
+            self._entries.append(Entry({"apply": list(self._applied_again.values())}))
         return self._entries
 
     def _add_deletion(self, call: Call, key: Key) -> None:
@@ -98,6 +103,8 @@ class _Translation:
         revision, after = self._transcript.version(key, call.line.version)
         before = self._transcript.at(key, revision - 1)
         is_setting = key.resource in ("configmaps", "secrets") or is_custom(key)
+        if after and is_setting and (after["kind"], key.name) in self._installed:
+            self._applied_again[key] = manifest_of(after | {"status": None}, after)
         if revision <= call.revision or (self._is_installation(key) and not is_setting):
             return
         if self._transcript.last(key).get("type") == _HELM_RELEASE:

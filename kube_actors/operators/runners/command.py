@@ -1,15 +1,18 @@
 """An operator as a process: any language, over HTTPS, in real or skipped time."""
 
 import os
+import re
 import shlex
 import signal
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing, nullcontext
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import anyio
+from attrs import evolve
 
 from kube_actors.host import (
     is_skipping,
@@ -18,12 +21,17 @@ from kube_actors.host import (
     skipping_obstacle,
     skipping_status,
 )
+from kube_actors.machine.files import copy_sources
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
 from kube_actors.simulation.runner import CoalescingLoop
+
+_STACK_FRAME = re.compile(
+    r"(?m)^(.*\n\t\S+:\d+( \+0x\w+)?|[ \t]+at .*|goroutine \d+ .*|Node\.js v.*|note: run with .*)$"
+)
 
 
 class Command:
@@ -36,6 +44,8 @@ class Command:
 
     With ``skip_idle``, the clocks of its processes and of the cluster jump ahead together whenever
     all wait. That is the default without a pace; where it is not possible, the result says why.
+
+    ``copies`` has files or directories of which it finds a copy at these absolute paths.
     """
 
     quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
@@ -48,6 +58,7 @@ class Command:
         pace: float = 1.0,
         *,
         skip_idle: bool | None = None,
+        copies: Mapping[str, str | Path] | None = None,
     ) -> None:
         self.arguments = given_arguments(Command, locals())
         if not runs_processes():
@@ -58,6 +69,8 @@ class Command:
             raise ValueError("skipping idle time keeps both clocks equal, so it takes no pace")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
         self._env = dict(env or {})
+        self._copies = copies
+        self._copied = read_copies(copies or {})
         self.pace = pace
         self._wants_skipping = skip_idle is not False and pace == 1
         self._notes: list[str] = []
@@ -90,15 +103,33 @@ class Command:
         }
         config = {"KUBECONFIG": stage.kubeconfig(stage.cluster.url), "PYTHONUNBUFFERED": "1"}
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
+        if self._copied:
+            stage = evolve(stage, files={**self._copied, **stage.files})
         return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._notes)
 
     def in_real_time(self) -> "Command":
         """Return this operator with neither a pace nor skipped time."""
-        return Command(self._line, self._env, skip_idle=False)
+        return Command(self._line, self._env, skip_idle=False, copies=self._copies)
 
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
         return ""
+
+
+def read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
+    """Read the files and directories to copy; return the contents by each file's target path."""
+    files = {}
+    for target, source in copies.items():
+        if not os.path.exists(source):
+            raise ValueError(f"{source} cannot be copied to {target}: it does not exist")
+        if os.path.isfile(source):
+            files[target] = Path(source).read_bytes()
+            continue
+        with TemporaryDirectory() as scratch:
+            copy_sources(Path(source).absolute(), Path(scratch), without=Path(scratch))
+            for path in sorted(filter(Path.is_file, Path(scratch).rglob("*"))):
+                files[str(target / path.relative_to(scratch))] = path.read_bytes()
+    return files
 
 
 class _Process:
@@ -112,7 +143,7 @@ class _Process:
         self._notes = notes
         self._refused = stage.refused
         self._exit_code = 0
-        self._last_line = ""
+        self._tail = b""
 
     async def run(self) -> str:
         """Run the process and describe its exit. Raises ValueError if it cannot be executed."""
@@ -138,8 +169,12 @@ class _Process:
 
     def _on_output(self, stream: str, data: bytes) -> None:
         self._output.write(data)
-        text = data.decode(errors="replace")
-        self._last_line = text.strip().rpartition("\n")[2][:300] or self._last_line
+        self._tail = (self._tail + data)[-8192:]
+
+    @property
+    def _last_line(self) -> str:
+        text = _STACK_FRAME.sub("", self._tail.decode(errors="replace"))
+        return text.strip().rpartition("\n")[2].replace("\t", " ")[:300]
 
     def _on_exit(self, code: int) -> None:
         self._exit_code = code

@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 from anyio.abc import ByteStream
@@ -17,7 +16,7 @@ from attrs import evolve
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import AsgiApp, serve_connection
 from kube_actors.host import has_posix_processes
-from kube_actors.machine.files import HostView, copy_sources
+from kube_actors.machine.files import HostView
 from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
@@ -25,7 +24,7 @@ from kube_actors.machine.guest import (
     Unsupported,
     parse_invocation,
 )
-from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.command import Command, read_copies
 from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
@@ -91,7 +90,7 @@ class Program:
             raise ValueError("args, interpreter and files need a file or module, not a function")
         if callable(source) and (workdir or copies):
             raise ValueError("workdir and copies need a file or module, not a function")
-        files = {**_read_copies(copies or {}), **(files or {})}
+        files = {**read_copies(copies or {}), **(files or {})}
         if relative := [path for path in files or () if not str(path).startswith("/")]:
             raise ValueError(f"files takes absolute paths, not {relative[0]!r}")
         self._source = source if callable(source) else parse_invocation(source, interpreter, args)
@@ -102,6 +101,8 @@ class Program:
             if self._source.is_module and self._source.search_path == os.getcwd():
                 self._source = evolve(self._source, search_path=self._source.directory)
         self._env = dict(env or {})
+        if interpreter and os.path.isdir(scripts := os.path.abspath(f"{interpreter}/bin")):
+            self._env.setdefault("PATH", os.pathsep.join([scripts, *os.get_exec_path()]))
         self._files = {
             str(path): content.encode() if isinstance(content, str) else content
             for path, content in (files or {}).items()
@@ -234,22 +235,6 @@ def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
             stage.tasks.start_soon(serve_connection, app, stream)
 
     return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve, stage.servers)
-
-
-def _read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
-    """Read the files and directories to copy; return the contents by each file's target path."""
-    files = {}
-    for target, source in copies.items():
-        if not os.path.exists(source):
-            raise ValueError(f"{source} cannot be copied to {target}: it does not exist")
-        if os.path.isfile(source):
-            files[target] = Path(source).read_bytes()
-            continue
-        with TemporaryDirectory() as scratch:
-            copy_sources(Path(source).absolute(), Path(scratch), without=Path(scratch))
-            for path in sorted(filter(Path.is_file, Path(scratch).rglob("*"))):
-                files[str(target / path.relative_to(scratch))] = path.read_bytes()
-    return files
 
 
 def _coverage() -> Any:

@@ -1,0 +1,116 @@
+"""Discovery starts operators in other languages, and supplies what their pods would have."""
+
+import json
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from kube_actors.operators import read_deployment
+from kube_actors.operators.deployment.volumes import writable_mounts
+from kube_actors.operators.discovery import NotDiscovered
+from kube_actors.operators.discovery.repairs import missing_variables
+from kube_actors.operators.discovery.repository import Repository
+from tests.operators.scripts import manifests
+from tests.operators.test_discovery import discovered_options, repository, run, tried
+
+NODE = json.dumps({"name": "k8s-shop", "scripts": {"start": "node out/a.js", "build": "tsc"}})
+CARGO = '[package]\nname = "shop"\n[dependencies]\nkube = "1"'
+STAGES = "FROM a AS b\nCOPY . /src\nFROM c\nCOPY --from=b /src/data /data\nCMD /shop"
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("VIRTUAL_ENV", "CARGO_TARGET_DIR"):
+        monkeypatch.delenv(name, raising=False)
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        (
+            {"package.json": NODE, "tsconfig.json": "", "Dockerfile": "FROM a\nCMD npm start"},
+            ["build npm run build", "operator node out/a.js"],
+        ),
+        (
+            {"op/package.json": NODE, "op/b.js": "", "Dockerfile": "FROM a\nCMD node /app/b.js -v"},
+            ["operator cd op && exec node b.js -v"],
+        ),
+        (
+            {"Cargo.toml": CARGO, "src/main.rs": '"/data"', "data/a": "", "Dockerfile": STAGES},
+            ["build cargo build --bin shop", "operator target/debug/shop", "copy data:/data"],
+        ),
+        ({"a.sh": "kubectl get cm -w", "Dockerfile": "FROM a\nCMD /a.sh"}, ["operator bash a.sh"]),
+    ],
+)
+def test_programs_in_other_languages_are_found(files, expected, monkeypatch):
+    monkeypatch.setattr(shutil, "which", str)
+    repository(files)
+    assert discovered_options()[2:-2] == expected
+
+
+def test_a_jar_is_found_once_it_is_built():
+    repository({"pom.xml": "io.fabric8", "target/a.jar": ""})
+    with pytest.raises(NotDiscovered, match="mvn package"):
+        discovered_options()
+    with zipfile.ZipFile("target/b.jar", "w") as jar:
+        jar.writestr("META-INF/MANIFEST.MF", "Main-Class: Shop")
+    assert "operator java -jar target/b.jar" in discovered_options()
+
+
+def test_placeholders_in_an_installation_are_filled():
+    workload, binding = manifests({"image": " "})
+    workload["metadata"]["namespace"], workload["spec"]["replicas"] = "${NS:-shop}", "$COUNT"
+    del binding["subjects"][0]["namespace"]
+    objects = {obj["kind"]: obj for obj in read_deployment([workload, binding]).objects}
+    assert objects["ClusterRoleBinding"]["subjects"][0]["namespace"] == "shop"
+    assert "placeholder" in str(objects["Deployment"])
+
+
+def test_only_a_shared_volume_at_tmp_is_compared():
+    mounts = [{"name": "a", "mountPath": "/tmp/"}]
+    main = {"volumeMounts": mounts, "args": ["--to=/tmp/a"]}
+    reader = {"name": "shell", "volumeMounts": [dict(mounts[0])]}
+    alone, shared = (
+        read_deployment(manifests(*containers, volumes=[{"name": "a", "emptyDir": {}}])).pod
+        for containers in ([main], [main, reader])
+    )
+    assert alone
+    assert shared
+    assert (writable_mounts(alone), writable_mounts(shared)) == ([], ["/tmp-volume"])
+    assert shared["spec"]["containers"][0]["args"] == ["--to=/tmp-volume/a"]
+
+
+@pytest.mark.parametrize("log", ["ERROR LABEL is not set", "label\n  Field required"])
+def test_variables_are_read_from_errors(log):
+    repository({"a.js": "log('ERROR', process.env.LABEL)"})
+    assert [each.value for each in missing_variables(log, "a", Repository())] == ["LABEL=sample"]
+
+
+def test_saved_numbers_are_not_quoted():
+    run("--python", "a.py", "--time", "45s", "--save-config", "--dry-run")
+    assert "time: 45\n" in Path("kube-actors-test.yaml").read_text()
+    assert run("--dry-run")[0] == 0
+
+
+@pytest.mark.system
+def test_missing_files_are_supplied():
+    text = """
+    open("/shop-certs/a.crt"), open("/shop-certs/a.key"), open("/shop-etc/shop.ini")
+    api(MAPS), time.sleep(9999)
+    """
+    code, output = tried(text, {"shop.example.ini": ""}, "--step", "wait 1s")
+    assert (code, "--copy shop.example.ini:/shop-etc/shop.ini" in output) == (0, True), output
+
+
+@pytest.mark.system
+def test_a_subprocess_that_is_slow_to_start_does_not_hang_the_operator():
+    text = """
+    import subprocess
+    subprocess.run(["true"], preexec_fn=lambda: sum(range(3_000_000)))
+    api(MAPS), time.sleep(9999)
+    """
+    code, output = tried(text, {}, "--step", "wait 1s")
+    assert code == 0, output
