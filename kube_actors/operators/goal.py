@@ -14,8 +14,17 @@ import orjson
 from kube_actors.api import Object
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import fields_of
-from kube_actors.operators.logs import LogLine, last_error
-from kube_actors.operators.record import NOISE, Key, Record, Remark, is_custom, is_write, key_of
+from kube_actors.operators.logs import last_error
+from kube_actors.operators.record import (
+    NOISE,
+    Key,
+    LogLine,
+    Record,
+    Remark,
+    is_custom,
+    is_write,
+    key_of,
+)
 from kube_actors.operators.retries import UNREACHABLE, endless_retries
 from kube_actors.operators.work import real_work
 

@@ -10,6 +10,7 @@ import pytest
 from kube_actors.operators import read_deployment
 from kube_actors.operators.deployment.volumes import writable_mounts
 from kube_actors.operators.discovery import NotDiscovered
+from kube_actors.operators.discovery.made_up import open_definition
 from kube_actors.operators.discovery.repairs import missing_variables
 from kube_actors.operators.discovery.repository import Repository
 from tests.operators.scripts import manifests
@@ -114,3 +115,19 @@ def test_a_subprocess_that_is_slow_to_start_does_not_hang_the_operator():
     """
     code, output = tried(text, {}, "--step", "wait 1s")
     assert code == 0, output
+
+
+@pytest.mark.system
+def test_an_operator_that_only_reports_an_error_is_still_tested():
+    text = """
+    url = "/apis/example.com/v1/namespaces/default/widgets"
+    while not time.sleep(20):
+        for each in api(url)["items"]:
+            each["status"] = {"phase": "Failed"}
+            urllib.request.Request.method = "PUT"
+            api(f"{url}/{each['metadata']['name']}/status", each)
+            del urllib.request.Request.method
+    """
+    crd = json.dumps(open_definition("example.com/v1", "Widget"))
+    code, output = tried(text, {"crds/widget.yaml": crd})
+    assert (code, "nothing lets it finish" in output) == (0, True), output

@@ -30,7 +30,8 @@ from kube_actors.operators.runners.refusals import watch_refusals
 from kube_actors.simulation.runner import CoalescingLoop
 
 _STACK_FRAME = re.compile(
-    r"(?m)^(.*\n\t\S+:\d+( \+0x\w+)?|[ \t]+at .*|goroutine \d+ .*|Node\.js v.*|note: run with .*)$"
+    r"(?m)^(.*\n\t\S+:\d+( \+0x\w+)?|[ \t]+at .*(\n(  .*\n)*\})?"
+    r"|goroutine \d+ .*|Node\.js v.*|note: run with .*)$"
 )
 
 
