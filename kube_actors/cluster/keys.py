@@ -152,5 +152,6 @@ def write_kubeconfig(path: Path, kubeconfig: dict[str, Any]) -> Path:
     import yaml
 
     make_private_directory(path.parent)
-    write_private(path, yaml.safe_dump(kubeconfig, sort_keys=False).encode())
+    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+    write_private(path, yaml.dump(kubeconfig, Dumper=dumper, sort_keys=False).encode())
     return path

@@ -1,5 +1,6 @@
 """An operator as a process: any language, over HTTPS, in real or skipped time."""
 
+import math
 import os
 import re
 import shlex
@@ -33,6 +34,9 @@ _STACK_FRAME = re.compile(
     r"(?m)^(.*\n\t\S+:\d+( \+0x\w+)?|[ \t]+at .*(\n(  .*\n)*\})?"
     r"|goroutine \d+ .*|Node\.js v.*|note: run with .*)$"
 )
+
+_IDLE_SHARE = 0.25
+"""An operator is not busy if this much of the time since the last look at it was skipped."""
 
 
 class Command:
@@ -143,6 +147,7 @@ class _Process:
         self._note = stage.note
         self._notes = notes
         self._refused = stage.refused
+        self._last_look = -math.inf, 0.0
         self._exit_code = 0
         self._tail = b""
 
@@ -185,6 +190,11 @@ class _Process:
         self._group.signal(signal.SIGKILL)
 
     def busy(self) -> bool:
+        # The jump that has woken us may have woken the operator too, and may do so every time.
+        (began_s, before_s), skipped_s = self._last_look, skipping_status().skipped_s
+        self._last_look = anyio.current_time(), skipped_s
+        if skipped_s - before_s > _IDLE_SHARE * (anyio.current_time() - began_s):
+            return False
         return any(map(_is_runnable, group_members(self._group.pid)))
 
 
