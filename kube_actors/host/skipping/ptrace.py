@@ -44,6 +44,11 @@ def request(number: int, thread: int, data: int = 0, address: int = 0) -> None:
     checked(_ptrace(number, thread, address, data))
 
 
+def resume(number: int, thread: int, delivered: int) -> None:
+    """Make a request that lets a thread go on, with a signal or 0, unless it has been killed."""
+    _ptrace(number, thread, 0, delivered)
+
+
 def event_message(thread: int) -> int:
     """Return the detail of the event at which a thread has stopped, such as a child's ID."""
     message = ctypes.c_long()

@@ -12,6 +12,7 @@ from kube_actors.host.skipping.threads import Thread
 from kube_actors.host.skipping.timers import Timers
 
 _KCMP, _KCMP_VM = 312, 1
+_WITHOUT_WAITING = ptrace.ALL_CHILDREN | os.WNOHANG
 
 
 class Tree:
@@ -51,10 +52,12 @@ class Tree:
     def handle_events(self) -> bool:
         """Handle every stop and exit that is pending, and return whether there was one."""
         had_any = False
-        with suppress(ChildProcessError):
-            while (found := os.waitpid(-1, ptrace.ALL_CHILDREN | os.WNOHANG))[0]:
+        try:
+            while (found := os.waitpid(-1, _WITHOUT_WAITING))[0]:
                 self._handle(*found)
                 had_any = True
+        except ChildProcessError:
+            pass
         return had_any
 
     def kill_descendants(self) -> None:
@@ -85,8 +88,7 @@ class Tree:
             return
         except (OSError, ValueError):
             pass  # It has been killed, or holds the clock because it cannot be inspected.
-        with suppress(OSError):
-            ptrace.request(request, number, signalled if is_delivery else 0)
+        ptrace.resume(request, number, signalled if is_delivery else 0)
 
     def _stopped_in_call(self, thread: Thread, event: int) -> int:
         process = thread.process

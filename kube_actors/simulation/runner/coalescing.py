@@ -12,16 +12,19 @@ from typing import Final, TypeVarTuple
 
 Args = TypeVarTuple("Args")
 
-_SHARE: Final = 0.2
-_STEP_MAX_S: Final = 0.25
+_SHARE: Final = 0.25
+_SLACK_MAX_S: Final = 0.5
 
 
 def coalesced(due_s: float, now_s: float) -> float:
-    """Round a deadline up to a multiple of a power of two, by at most a fifth of the wait."""
+    """Return the roundest time, in binary, that is late by at most a quarter of the wait."""
     if not now_s < due_s < math.inf:
         return due_s
-    step_s = 2.0 ** math.floor(math.log2(min((due_s - now_s) * _SHARE, _STEP_MAX_S)))
-    return math.ceil(due_s / step_s) * step_s
+    slack_s = min((due_s - now_s) * _SHARE, _SLACK_MAX_S)
+    # At most one multiple of the longer step is in reach, and at least one of the shorter.
+    step_s = 2.0 ** math.floor(math.log2(slack_s))
+    rounder_s = math.ceil(due_s / (2 * step_s)) * 2 * step_s
+    return rounder_s if rounder_s <= due_s + slack_s else math.ceil(due_s / step_s) * step_s
 
 
 class CoalescingLoop(asyncio.SelectorEventLoop):
