@@ -22,6 +22,7 @@ from lightkube.resources.core_v1 import Namespace
 from kube_actors.operators import InvalidTest, OperatorTest, Program, run_once
 from kube_actors.simulation.guest import epoch_of
 from tests.operators.corpus import FOLDER
+from tests.operators.scripts import script
 
 
 async def print_time_and_randomness() -> None:
@@ -117,3 +118,13 @@ def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -
 def test_seeds_start_at_different_times_of_the_same_hour() -> None:
     starts_s = {epoch_of(seed) for seed in range(1000)}
     assert (len(starts_s), len({start_s // 3600 for start_s in starts_s})) == (1000, 1)
+
+
+@pytest.mark.system
+def test_the_certificate_has_the_address_if_the_client_sent_no_name(folder: Path) -> None:
+    main = """
+    import socket
+    TLS.check_hostname = False
+    print(TLS.wrap_socket(socket.create_connection(("10.0.0.1", 443))).getpeercert())
+    """
+    assert "('IP Address', '10.0.0.1')" in run_once(OperatorTest(script(folder, main)), 0).log

@@ -7,6 +7,7 @@ encrypted bytes cannot be replayed.
 from __future__ import annotations
 
 import ssl
+from contextlib import suppress
 from typing import Any
 
 
@@ -68,6 +69,8 @@ def wrap_socket(context: Any, sock: Any, *_: Any, server_hostname: Any = None, *
     """Give a socket the methods of an ``SSLSocket``, and return it."""
     session = _Session()
     session.server_hostname = server_hostname
+    with suppress(OSError):  # Old clients send no name for an address, but do check it.
+        session.server_hostname = server_hostname or sock.getpeername()[0]
     vars(sock).update({name: getattr(session, name) for name in dir(session) if name[0] != "_"})
     sock.context = context
     return sock
