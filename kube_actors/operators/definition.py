@@ -18,8 +18,7 @@ from kube_actors.operators.provenance import given_values
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES
 from kube_actors.operators.runners import Operator, given_arguments
 from kube_actors.operators.stand_ins import read_script
-from kube_actors.operators.steps import Step as Step
-from kube_actors.operators.steps import apply_step, parse_steps
+from kube_actors.operators.steps import Step, apply_step, parse_steps
 from kube_actors.operators.vocabulary import suggestion
 from kube_actors.serialization import read_document
 

@@ -11,10 +11,10 @@ from typing import NamedTuple
 from kube_actors.api import Object
 from kube_actors.api.patches import merge_patch
 from kube_actors.operators.comparison import Mask, written
-from kube_actors.operators.definition import Step
 from kube_actors.operators.fields import COUNT, Difference, is_annotation
 from kube_actors.operators.provenance import past_values
 from kube_actors.operators.record import Change, Record, Remark, is_custom
+from kube_actors.operators.steps import Step
 
 ORACLE = "path-independence"
 _HISTORY = ("controllerrevisions", "replicasets")
@@ -84,11 +84,14 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
     resources = (written(changed) | written(direct)).difference(_HISTORY)
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
+    # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
+    supplied = (changed.end[key] for key in changed.supplied & changed.end.keys())
+    is_stuck = any("deletionTimestamp" in obj["metadata"] for obj in supplied)
     for difference in mask.between(changed, direct, resources):
         key, path, actual, expected = difference
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
-        if consumed:
+        if consumed or is_stuck:
             comparison.doubtful.append(difference)
         elif path.startswith(".status."):
             if _HEALTH.search(path) and (in_both or not is_custom(key)):

@@ -27,7 +27,6 @@ from kube_actors.operators.definition import (
     NeedsProcess,
     OperatorTest,
     StartFailure,
-    Step,
     variant,
 )
 from kube_actors.operators.deployment import Pod
@@ -41,6 +40,7 @@ from kube_actors.operators.record import VOLUME_FILES, Key, Record, Timing, is_w
 from kube_actors.operators.runners import Servers, Stage
 from kube_actors.operators.stand_ins import Script, StandIns, skeleton
 from kube_actors.operators.startup import describe_start_failure
+from kube_actors.operators.steps import Step
 from kube_actors.operators.supervisor import Supervisor
 from kube_actors.operators.timing import initial_timing
 from kube_actors.operators.user import User

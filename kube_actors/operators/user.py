@@ -17,12 +17,12 @@ from kube_actors.host import real_time_only
 from kube_actors.operators.definition import (
     InvalidTest,
     OperatorTest,
-    Step,
     StepRejected,
     has_custom_group,
 )
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import Key
+from kube_actors.operators.steps import Step
 
 _CLUSTER_ADMIN_ACCOUNT = """
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: operator, namespace: default}}

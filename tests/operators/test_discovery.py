@@ -240,6 +240,12 @@ def test_dockerfile_without_adjacent_source_uses_the_repository_root_as_context(
     assert discovered_options()[2:-2] == ["python -m shop"]
 
 
+def test_a_file_that_is_copied_to_an_existing_directory_does_not_replace_it() -> None:
+    image = "FROM a\nWORKDIR /op\nCOPY needs.txt /op\nADD src /op/src\nCMD python src/op.py"
+    repository({"src/op.py": "", "needs.txt": "", "Dockerfile": image})
+    assert not [option for option in discovered_options() if option.startswith("workdir")]
+
+
 def test_config_values_arrive_as_typed() -> None:
     text = "python: h.py\nenv: {A: 1.10, NO: 0022, C: }\nset: {on.x: off}\narguments: [1e3]"
     Path("kube-actors-test.yaml").write_text(text)

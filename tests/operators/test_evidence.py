@@ -168,6 +168,12 @@ def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, e
     assert len(compare_paths(changed, direct, Mask()).errors) == errors
 
 
+def test_what_follows_from_a_stuck_deletion_is_no_second_finding() -> None:
+    changed = run((SECRET, {"metadata": {"deletionTimestamp": "now"}}))
+    changed.supplied = {SECRET}
+    assert tuple(map(len, compare_paths(changed, run((SECRET, {})), Mask()))) == (0, 1)
+
+
 @pytest.mark.parametrize(("supplied", "counts"), [({SECRET}, (0, 1)), (set(), (1, 0))])
 def test_user_object_lost_in_a_cascading_delete_is_only_a_warning(
     supplied: Any, counts: Any

@@ -10,10 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_actors.api.patches import merge_patch
+from kube_actors.client import parse_condition
 from kube_actors.debug import Traced
 from kube_actors.operators import Key, OperatorTest, run_once
 from kube_actors.operators.paths import direct_steps
-from kube_actors.operators.recording.changes import patch_of
+from kube_actors.operators.recording.changes import condition_of, patch_of
 from kube_actors.operators.recording.scenario import _leave_out_unmet_waits, render
 from kube_actors.operators.recording.transcript import Call, Transcript
 from kube_actors.operators.recording.translation import Entry, translate
@@ -84,6 +85,12 @@ def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
     session.store("a", config("a", status=later or seen))
     waits = [f"wait configmaps/a {condition} -n default"] if condition else []
     assert session.steps()[1:] == waits
+
+
+def test_a_new_label_is_awaited_by_its_escaped_key():
+    before, seen = config("a"), config("a", {"labels": {"example.com/my-type": "b"}})
+    holds = parse_condition(condition_of(before, seen, seen)).holds
+    assert (holds(before), holds(seen)) == (False, True)
 
 
 def test_generated_names_get_a_wildcard_and_only_the_final_clean_up_is_left_out():

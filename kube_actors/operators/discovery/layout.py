@@ -22,13 +22,16 @@ class Layout:
             for path in repository.files
         )
         bases = (context, Path()) if has_source else (Path(), context)
+        inside = (f"{image.workdir}/file", "/tmp/file", *(target for _, target in image.copies))
+        directories = {parent for path in inside for parent in PurePosixPath(path).parents}
         for source, target in reversed(image.copies):
             paths = (Path(os.path.normpath(base / source.lstrip("/"))) for base in bases)
             local = next(
                 (path for path in paths if os.path.exists(path) and ".." not in path.parts), None
             )
             if local:
-                name = local.name if local.is_file() and target.endswith(("/", "/.")) else ""
+                is_directory = target.endswith(("/", "/.")) or PurePosixPath(target) in directories
+                name = local.name if local.is_file() and is_directory else ""
                 self.copies.append((PurePosixPath(target, name), local))
 
     def copied(self, name: str) -> Path | None:

@@ -10,6 +10,7 @@ from kube_actors.operators.record import find_volatile
 _KEPT_METADATA = ("name", "namespace", "labels", "annotations", "finalizers", "ownerReferences")
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _WORD = re.compile(r"\w[\w.:/-]{0,39}", re.ASCII)
+_KEY = re.compile(r"[A-Za-z][\w./-]*", re.ASCII)
 _STATE = re.compile(r"(phase|state|status|ready|succeeded|replicas)$", re.IGNORECASE)
 """Other fields of a status, such as counters and messages, may differ after a fault."""
 
@@ -57,14 +58,15 @@ def _conditions(obj: Object | None) -> Iterator[str]:
             yield f"jsonpath={{{path}}}={value}"
     yield "create"
     if obj["kind"] != "Secret":
-        content = {key: obj[key] for key in ("spec", "data") if key in obj}
+        content = {"metadata": {"labels": obj["metadata"].get("labels")}}
+        content |= {key: obj[key] for key in ("spec", "data") if key in obj}
         yield from (f"jsonpath={{{path}}}={value}" for path, value in _scalars(content, ""))
 
 
 def _scalars(value: Any, path: str) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict):
-        for key in filter(str.isidentifier, value):
-            yield from _scalars(value[key], f"{path}.{key}")
+        for key in filter(_KEY.fullmatch, value):
+            yield from _scalars(value[key], f"{path}." + key.replace(".", r"\."))
     elif isinstance(value, str | int):
         text = str(value).lower() if isinstance(value, bool) else str(value)
         if _WORD.fullmatch(text) and not find_volatile(text):

@@ -8,10 +8,11 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Kind, Object
 from kube_actors.api.definitions import served_kinds
-from kube_actors.operators.definition import InvalidTest, OperatorTest, Step
+from kube_actors.operators.definition import InvalidTest, OperatorTest
 from kube_actors.operators.paths import direct_steps
 from kube_actors.operators.record import State
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
+from kube_actors.operators.steps import Step
 
 OWN = "steps"
 """The name of the scenario that the user has written."""

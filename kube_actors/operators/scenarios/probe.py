@@ -11,13 +11,14 @@ from attrs import evolve, frozen
 from kube_actors.api import Object
 from kube_actors.operators.checkpoints import Checkpoints
 from kube_actors.operators.comparison import Mask
-from kube_actors.operators.definition import OperatorTest, Step, StepRejected, variant
+from kube_actors.operators.definition import OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import Difference
 from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_recently
 from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
 from kube_actors.operators.run import run_once
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
+from kube_actors.operators.steps import Step
 from kube_actors.operators.timing import extended, reactions
 from kube_actors.operators.verdict import Diagnosis
 
