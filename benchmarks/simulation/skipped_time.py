@@ -62,7 +62,7 @@ def measure(checkout: Path, directory: Path, options: list[str], cut_s: float | 
                 output = process.communicate()[0]
         first_s = marker.stat().st_mtime - began_s if marker.exists() else None
     print(output, file=sys.stderr)
-    if process.returncode not in (0, 1, 130) or not output:
+    if process.returncode not in (0, 1, 130, -signal.SIGINT) or not output:
         sys.exit(f"the command of {checkout} failed with exit code {process.returncode}")
     rows = [Row("whole command", took_s, "s")]
     if first_s is not None:
