@@ -427,8 +427,11 @@ def written(record: Record) -> set[str]:
     return outside | {key_of(line).resource for line in record.lines if is_write(line)}
 
 
-def loss(record: Record, fault_free: Record, steps: int) -> str:
-    """Name an object that the operator deleted and recreated more often than without faults."""
+def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = False) -> str:
+    """Name an object that the operator deleted and recreated more often than without faults.
+
+    In ``real_time``, forks of one cluster generate the same names, but for different objects.
+    """
     allowed = Counter(
         event.key
         for _, step, event in fault_free.moments
@@ -438,6 +441,8 @@ def loss(record: Record, fault_free: Record, steps: int) -> str:
     delete_requests = Counter(key_of(line) for line in record.lines if _is_successful_delete(line))
     for key, times in (deletions & delete_requests).items():
         if times > allowed[key] and key in fault_free.end:
+            if real_time and "generateName" in fault_free.end[key]["metadata"]:
+                continue
             return f"{key} was deleted {times} times, not {allowed[key]}: what it held is lost"
     return ""
 

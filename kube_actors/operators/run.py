@@ -426,7 +426,8 @@ class OperatorRun(ClusterRun[Record]):
         self.record.end = dict(observer.state)
         observer.step += 1
         if fault_free:
-            observer.violate("no-loss", loss(self.record, fault_free, len(test.steps)))
+            lost = loss(self.record, fault_free, len(test.steps), real_time=self.real_time)
+            observer.violate("no-loss", lost)
         elif self._is_first_run and "idempotent" not in test.without:
             differs = self._comparison(self.record, self._mask.learn_volatile([self.record]))
             observer.remark("user", "restart the operator")

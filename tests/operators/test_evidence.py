@@ -8,6 +8,7 @@ import pytest
 
 from kube_actors.debug import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
+from kube_actors.operators.comparison import loss
 from kube_actors.operators.fields import collapse
 from kube_actors.operators.goal import forbidden_at_start, unfinished_work
 from kube_actors.operators.logs import split_log
@@ -166,6 +167,15 @@ def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, e
         for versions in (values, "1")
     )
     assert len(compare_paths(changed, direct, Mask()).errors) == errors
+
+
+@pytest.mark.parametrize(("metadata", "is_lost"), [({}, True), ({"generateName": "s"}, False)])
+def test_a_generated_name_identifies_nothing_in_real_time(metadata: Any, is_lost: bool) -> None:
+    kept, deleted = run((POD, {"metadata": metadata})), run((POD, {}), (POD, None))
+    line = Traced(at_s=0, verb="delete", resource="pods", namespace="n", name="server", code=200)
+    deleted.moments.append(Moment(0, 1, line))
+    assert loss(deleted, kept, 1)
+    assert bool(loss(deleted, kept, 1, real_time=True)) == is_lost
 
 
 def test_what_follows_from_a_stuck_deletion_is_no_second_finding() -> None:
