@@ -25,6 +25,8 @@ _LOG_LINES = 10
 _RUN_OPTIONS = ("seed", "seeds", "runs", "place", "inject")
 _OPTION = click.option(
     "--record",
+    is_flag=False,
+    flag_value="sh",
     metavar="[-- COMMAND]",
     help="Run COMMAND, or a shell, against the operator. Save what it writes and waits for "
     f"in {_STEM}.yaml, and test that scenario.",
