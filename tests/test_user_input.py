@@ -38,6 +38,8 @@ NOT_USERS_TEXT = {
     "cli.store": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.templates": "package data",
+    "operators.runners.namespace_init": "the hosts file that we wrote",
+    "operators.runners.namespaces": "/etc/hosts, copied as bytes",
     "operators.cache.fingerprint": "programs and their files, which are only hashed",
     "operators.deployment.volumes": "what the operator wrote",
     "operators.runners.command": "/proc",
