@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from kube_actors.campaign.finding import Finding, describe_exception
     from kube_actors.campaign.logs import captured_logs
     from kube_actors.campaign.recording import Recording, RecordingError
-    from kube_actors.campaign.search import Next, run_rounds
+    from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
     from kube_actors.campaign.seeds import parse_seeds
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
     from kube_actors.campaign.workers import Lost, WorkerPool, run_in_order
@@ -24,15 +24,17 @@ else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "Budget",
     "Check",
     "Corpus",
     "Finding",
+    "Limit",
     "Lost",
     "Minimized",
-    "Next",
     "Objects",
     "Recording",
     "RecordingError",
+    "Round",
     "State",
     "WorkerPool",
     "captured_logs",

@@ -1,35 +1,124 @@
-"""The search loop: rounds of runs, each of which may depend on the results before it."""
+"""The search loop: rounds of runs in workers, until they or the budget are used up."""
 
+import sys
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing
-from enum import Enum, auto
-from typing import TypeVar
+from enum import Enum
+from itertools import takewhile, tee
+from typing import Generic, TypeVar
+
+from attrs import define, field, frozen
+
+from kube_actors.campaign.workers import Lost, WorkerPool, run_in_order
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 
-class Next(Enum):
-    """The step of a search after a result: the next run, the next round, or its end."""
+class Limit(Enum):
+    """A reason to end a search early. Its value is how a user asks for it."""
 
-    RUN = auto()
-    ROUND = auto()
-    STOP = auto()
+    INTERRUPT = "Ctrl-C"
+    FINDINGS = "--findings"
+    RUNS = "--budget"
+    TIME = "--time"
+
+
+@define(kw_only=True)
+class Budget:
+    """The limits of a search, which are checked after each result.
+
+    Attributes:
+        findings: Counts the findings so far, for ``findings_max``.
+        runs: Counts the runs so far, for ``runs_max``.
+        expired: Returns True once the time is up.
+        interrupted: Returns True after a Ctrl-C that was caught instead of raised.
+        keeps_started: Also check before each run, and keep the results of those that are under way
+            when the time is up. Otherwise they are dropped, as if there were one worker.
+        reached: The limit that the last check found, if any.
+    """
+
+    findings: Callable[[], int] = lambda: 0
+    findings_max: int = sys.maxsize
+    runs: Callable[[], int] = lambda: 0
+    runs_max: int = sys.maxsize
+    expired: Callable[[], bool] = lambda: False
+    interrupted: Callable[[], bool] = lambda: False
+    keeps_started: bool = False
+    reached: Limit | None = field(default=None, init=False)
+
+    def check(self) -> Limit | None:
+        """Return the limit that is reached now, if any."""
+        if self.interrupted():
+            self.reached = Limit.INTERRUPT
+        elif self.findings() >= self.findings_max:
+            self.reached = Limit.FINDINGS
+        elif self.runs() >= self.runs_max:
+            self.reached = Limit.RUNS
+        else:
+            self.reached = Limit.TIME if self.expired() else None
+        return self.reached
+
+
+@frozen
+class Round(Generic[T]):
+    """Tasks for ``jobs`` forked workers. Each task is taken only when a worker is free."""
+
+    tasks: Iterable[T]
+    jobs: int = 1
+
+
+def _lost_run(task: object, reason: str) -> Exception:
+    return ChildProcessError(f"a run was lost: {reason}")
 
 
 def run_rounds(
-    rounds: Iterable[T], run: Callable[[T], Generator[R, None, None]], record: Callable[[R], Next]
-) -> None:
-    """The search loop: ``run`` each round of tasks, and ``record`` its results one by one.
+    run: Callable[[T], R] | WorkerPool[T, R],
+    rounds: Iterable[Round[T]],
+    budget: Budget | None = None,
+    *,
+    on_lost: Callable[[T, str], R | Exception] = _lost_run,
+    ends_round: Callable[[R], bool] = lambda result: False,
+) -> Generator[tuple[T, R], None, None]:
+    """Yield each task with its result, up to a limit. Close the generator to stop its workers.
 
-    A round is taken from ``rounds`` only when the one before has been recorded. So it may depend on
-    all earlier results, and still does not depend on the number of workers.
+    Args:
+        run: Makes one run; the results come in the order of the tasks. A pool uses its own
+            workers instead, and its results come as they finish.
+        rounds: The next is taken only when the caller has handled all earlier results. So it may
+            depend on them, and still does not depend on the number of workers.
+        budget: The limits; none by default.
+        on_lost: Given a task whose worker died or hung, and the reason, returns a result in its
+            place or an exception to raise.
+        ends_round: Returns True for a result that makes the rest of its round useless.
     """
-    for tasks in rounds:
-        with closing(run(tasks)) as results:
-            for result in results:
-                step = record(result)
-                if step is Next.STOP:
+    limits, remaining = budget or Budget(), iter(rounds)
+
+    def may_start(task: object = None) -> bool:
+        return not (limits.keeps_started and limits.check())
+
+    while may_start() and (current := next(remaining, None)):
+        tasks = takewhile(may_start, current.tasks)
+        results = (
+            run.results(tasks) if isinstance(run, WorkerPool) else _forked(run, tasks, current.jobs)
+        )
+        with closing(results):
+            for task, outcome in results:
+                result = on_lost(task, outcome.reason) if isinstance(outcome, Lost) else outcome
+                if isinstance(result, Exception):
+                    raise result
+                yield task, result
+                limit = limits.check()
+                if limit and not (limit is Limit.TIME and limits.keeps_started):
                     return
-                if step is Next.ROUND:
+                if ends_round(result):
                     break
+
+
+def _forked(
+    run: Callable[[T], R], tasks: Iterable[T], jobs: int
+) -> Generator[tuple[T, R | Lost], None, None]:
+    tasks, started = tee(tasks)
+    with closing(run_in_order(run, tasks, jobs=jobs)) as results:
+        for result in results:
+            yield next(started), result

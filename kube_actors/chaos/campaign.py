@@ -1,14 +1,14 @@
 """The runs of a chaos test beyond its seeds: the sweep, and the trial of the remedies."""
 
-from collections.abc import Callable, Collection, Generator, Iterable, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import evolve
 
 from kube_actors.api import StatusError
-from kube_actors.campaign import Lost, run_in_order
+from kube_actors.campaign import Budget, Round, run_rounds
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos.experiments import Experiment, sweep
 from kube_actors.chaos.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
@@ -21,25 +21,32 @@ from kube_actors.chaos.verdict import Row, compared, patches_of
 from kube_actors.client import objects_of
 from kube_actors.faults import Schedule
 
-T = TypeVar("T")
 Runs = Generator[Result, None, None]
 _BASELINE: Final = Experiment("baseline", Schedule())
 
 
-def _run_all(run: Callable[[T], Result], tasks: Iterable[T], jobs: int) -> Runs:
-    with closing(run_in_order(run, tasks, jobs=jobs)) as results:
-        for result in results:
-            if isinstance(result, Lost):
-                raise ChildProcessError(f"a run was lost: {result.reason}")
-            yield result
-
-
-def run_seeds(plan: Plan, seeds: Iterable[int], *, jobs: int = 1, shrink: bool = True) -> Runs:
+def run_seeds(
+    plan: Plan,
+    seeds: Iterable[int],
+    *,
+    jobs: int = 1,
+    shrink: bool = True,
+    budget: Budget | None = None,
+) -> Runs:
     """Yield the result of ``run_seed`` for each seed, in order."""
-    return _run_all(partial(run_seed, plan, shrink=shrink), seeds, jobs)
+    run = partial(run_seed, plan, shrink=shrink)
+    with closing(run_rounds(run, [Round(seeds, jobs)], budget)) as results:
+        yield from (result for _, result in results)
 
 
-def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] = ()) -> Runs:
+def run_sweep(
+    plan: Plan,
+    seed: int,
+    *,
+    jobs: int = 1,
+    groups: Collection[str] = (),
+    budget: Budget | None = None,
+) -> Runs:
     """Yield a run without faults and, if it passes, one for each experiment of the sweep.
 
     ``groups`` limits the experiments. Where no pod runs a process, all are forked from one cluster.
@@ -51,13 +58,13 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
     def make_run(experiment: Experiment) -> ChaosRun:
         return ChaosRun(plan, seed, may_lose_pods=True, experiment=experiment)
 
-    with Forks(partial(make_run, _BASELINE), () if has_processes else (0,)) as forks:
+    def run(experiment: Experiment) -> Result:
+        result = forks.fork(experiment) or make_run(experiment).execute()
+        return repeated(plan, result, lambda: make_run(experiment).execute())
 
-        def run(experiment: Experiment) -> Result:
-            result = forks.fork(experiment) or make_run(experiment).execute()
-            return repeated(plan, result, lambda: make_run(experiment).execute())
-
-        yield (baseline := run(_BASELINE))
+    def rounds() -> Iterator[Round[Experiment]]:
+        yield Round([_BASELINE])
+        baseline = done[0]
         if baseline.violation:
             return
         app, inside = baseline.application, baseline.real_pod_faults
@@ -68,18 +75,17 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
             for found in sweep(plan, app, baseline.scripted, inside, seed)
             if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
         ]
-        done = [baseline]
-        stages: list[Callable[[], list[Experiment]]] = [lambda: first]
+        yield Round(first, jobs)
         if follows_moves:
-            stages += [
-                partial(more_rollouts, plan, done),
-                partial(kills_after_moves, plan, done, groups),
-            ]
-        for stage in stages:
-            with closing(_run_all(run, stage(), jobs)) as results:
-                for result in results:
-                    done.append(result)
-                    yield result
+            yield Round(more_rollouts(plan, done), jobs)
+            yield Round(kills_after_moves(plan, done, groups), jobs)
+
+    done: list[Result] = []
+    forks = Forks(partial(make_run, _BASELINE), () if has_processes else (0,))
+    with forks, closing(run_rounds(run, rounds(), budget)) as results:
+        for _, result in results:
+            done.append(result)
+            yield result
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
@@ -99,7 +105,7 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
         if swept:
             reruns += run_sweep(plan, swept[0].seed, jobs=jobs, groups=runs.keys())
         seeded = [(result.seed, result.schedule) for result in runs.values() if not result.group]
-        reruns += _run_all(partial(_repeat, plan), seeded, jobs)
+        reruns += (run for _, run in run_rounds(partial(_repeat, plan), [Round(seeded, jobs)]))
     except (StatusError, ValueError) as error:
         return [
             evolve(r, after=f"not tried: {error}") if r.weakness.remedy.patch else r for r in rows

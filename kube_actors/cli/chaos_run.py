@@ -94,7 +94,7 @@ class _Test:
         self.results: list[Result] = []
         self.replays: dict[str, str] = {}
         self.rows: list[Row] | None = None
-        self._is_complete = self._is_cut = False
+        self._is_complete = False
 
     def run(self, plan: "Plan") -> None:
         try:
@@ -106,6 +106,7 @@ class _Test:
 
     def _run(self, plan: "Plan") -> None:
         from kube_actors import chaos
+        from kube_actors.campaign import Budget
 
         campaign, jobs = self._campaign, self._campaign.jobs or 1
         only = self._options["sweep_only"]
@@ -117,8 +118,11 @@ class _Test:
             raise ValueError(
                 "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
             )
+        budget = Budget(expired=lambda: campaign.expired() and bool(self.results[-1].injected))
         if only or self._wants_sweep(plan):
-            self._collect(chaos.run_sweep(plan, campaign.seeds[0], jobs=jobs), 0)
+            self._collect(chaos.run_sweep(plan, campaign.seeds[0], jobs=jobs, budget=budget), 0)
+        if is_cut := budget.reached:
+            echo("warning: --time ended the sweep")
         is_broken = any(result.violation for result in self.results[:1])
         is_swept = len(self.results) > 1
         if only and not (is_swept or is_broken):
@@ -126,14 +130,15 @@ class _Test:
                 "the sweep is empty: there is no pod, or --fault names none of its faults"
             )
         if not (only or is_broken or (is_swept and campaign.expired())):
-            runs = chaos.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=self._options["shrink"])
+            shrink = self._options["shrink"]
+            runs = chaos.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=shrink, budget=budget)
             self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
         if not any(result.violation for result in self.results):
             chaos.require_checked(plan.limits, self.results)
         if not is_broken:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)
-        self._is_complete = not (self._is_cut or campaign.interrupted)
+        self._is_complete = not (is_cut or campaign.interrupted)
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
         if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
@@ -163,10 +168,6 @@ class _Test:
                 for done, result in enumerate(runs, 1):
                     bar.clear()
                     self._add(result)
-                    if self._campaign.expired() and result.injected:
-                        self._is_cut |= bool(result.group)
-                        echo(*["warning: --time ended the sweep"] * bool(result.group))
-                        break
                     if done < total:
                         bar.update(done)
         except Interrupted as interrupt:

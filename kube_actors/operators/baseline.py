@@ -16,7 +16,7 @@ from math import inf
 
 from attrs import evolve
 
-from kube_actors.campaign import Lost, run_in_order
+from kube_actors.campaign import Round, run_rounds
 from kube_actors.operators.cache import Cache
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
@@ -304,13 +304,12 @@ class Baseline:
         slots = {seed: cache_slot(self.cache, self.test, seed, timing) for seed in seeds}
         runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
         uncached = [seed for seed in slots if seed not in runs]
-        with closing(
-            run_in_order(run_seed, uncached, jobs=max(1, min(self.jobs, len(uncached))))
-        ) as results:
-            for seed, result in zip(uncached, results, strict=True):
-                runs[seed] = _require_record(result)
-                if not failures(runs[seed]):
-                    self.cache.save(slots[seed], runs[seed])
+        rounds = [Round(uncached, max(1, min(self.jobs, len(uncached))))]
+        with closing(run_rounds(run_seed, rounds, on_lost=_lost_run)) as results:
+            for seed, run in results:
+                runs[seed] = run
+                if not failures(run):
+                    self.cache.save(slots[seed], run)
         return [runs[seed] for seed in slots]
 
     def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
@@ -331,8 +330,8 @@ class Baseline:
             record = run_once(test, seed, (), reference, mask, timing=timing, schedule=seed)
             return evolve(record, violations={})
 
-        with closing(run_in_order(run_seed, seeds, jobs=len(seeds))) as results:
-            return list(map(_require_record, results))
+        results = run_rounds(run_seed, [Round(seeds, len(seeds))], on_lost=_lost_run)
+        return [record for _, record in results]
 
     def _confirm_and_report(self, record: Record) -> Record:
         """Report a run's violations. Unless they are of safety, retry it with more time first."""
@@ -441,7 +440,5 @@ def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
     return Diagnosis(invariant, (), record)
 
 
-def _require_record(result: Record | Lost) -> Record:
-    if isinstance(result, Lost):
-        raise InvalidTest(f"a fault-free run was lost: {result.reason}")
-    return result
+def _lost_run(seed: int, reason: str) -> InvalidTest:
+    return InvalidTest(f"a fault-free run was lost: {reason}")

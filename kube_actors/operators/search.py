@@ -2,8 +2,7 @@
 
 import os
 import sys
-from collections import deque
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
 from itertools import islice
 from pathlib import Path
@@ -11,7 +10,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
-from kube_actors.campaign import Lost, run_in_order
+from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
@@ -32,6 +31,7 @@ from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 
 _OVERLAP, _OVERLAPPING_MAX = 4, 16
 _ROUND_MIN = 8
+_Task = tuple[Plan, Mask, list[Cause]]
 Progress = Callable[[Verdict, int], None]
 
 
@@ -199,49 +199,39 @@ class _Runs:
         planned = verdict.runs + count
         queue = PlanQueue(plans, verdict.fault_free, cache.turn)
         self._progress(verdict, planned)
-        if self._test is not verdict.test and self._has_enough_findings():
+        limits = Budget(
+            findings=lambda: count_new(verdict, self._accepted),
+            findings_max=self._findings_max,
+            expired=lambda: verdict.runs < planned and expired(),
+        )
+        if self._test is not verdict.test and limits.findings() >= limits.findings_max:
             return
         shared = (plan.faults for plan in plans if plan.seed == SEED and count > 1)
         steps = worthwhile_steps(shared)
-        with (
-            Checkpoints(self._test, verdict.fault_free, verdict.mask, steps) as checkpoints,
-            closing(self._outcomes(queue, count, checkpoints)) as outcomes,
-        ):
-            for plan, outcome in outcomes:
+        checkpoints = Checkpoints(self._test, verdict.fault_free, verdict.mask, steps)
+
+        def work(task: _Task) -> Outcome:
+            plan, mask, known_causes = task
+            record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
+            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known_causes)
+
+        def on_lost(task: _Task, reason: str) -> InvalidTest:
+            return InvalidTest(f"the run of {task[0].replay} was lost: {reason}")
+
+        outcomes = run_rounds(work, self._rounds(queue, count), limits, on_lost=on_lost)
+        with checkpoints, closing(outcomes):
+            for (plan, _, _), outcome in outcomes:
                 count_before = len(verdict.findings)
                 ids_before = verdict.ids
                 self._add(plan, outcome)
                 queue.observe(plan, outcome.record, len(verdict.findings) - count_before)
                 cache.add(name_of(plan), revealed=verdict.ids != ids_before)
                 self._progress(verdict, planned)
-                if self._has_enough_findings():
-                    break
-                if verdict.runs < planned and expired():
-                    verdict.notes.append("stopped early, by the time limit")
-                    break
+        if limits.reached is Limit.TIME:
+            verdict.notes.append("stopped early, by the time limit")
 
-    def _has_enough_findings(self) -> bool:
-        return count_new(self._verdict, self._accepted) >= self._findings_max
-
-    def _outcomes(
-        self, queue: PlanQueue, count: int, checkpoints: Checkpoints
-    ) -> Generator[tuple[Plan, Outcome], None, None]:
-        """Run ``count`` plans from the queue in workers; yield each with its outcome, in order."""
-        verdict = self._verdict
-        started: deque[Plan] = deque()
-
-        def tasks(plans: Iterable[Plan]) -> Iterator[tuple[Plan, Mask, list[Cause]]]:
-            for plan in plans:
-                started.append(plan)
-                with_faults = [finding for finding in verdict.findings if finding.faults]
-                known_causes = [cause for finding in with_faults for cause in finding.causes]
-                yield plan, verdict.mask, known_causes
-
-        def work(task: tuple[Plan, Mask, list[Cause]]) -> Outcome:
-            plan, mask, known_causes = task
-            record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
-            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known_causes)
-
+    def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
+        """Take ``count`` plans from the queue."""
         # Virtual time promises the same result with any number of workers. So its runs are chosen
         # in rounds, each after all earlier outcomes are known.
         run_count = 0
@@ -249,15 +239,14 @@ class _Runs:
         while run_count < count:
             size = min(count - run_count, max(_ROUND_MIN, run_count)) if in_rounds else count
             chosen = (queue.pop() for _ in range(size))
-            pending = tasks(list(chosen) if in_rounds else chosen)
-            run_count = run_count + size
-            jobs = max(1, min(self._baseline.jobs, size))
-            with closing(run_in_order(work, pending, jobs=jobs)) as outcomes:
-                for outcome in outcomes:
-                    plan = started.popleft()
-                    if isinstance(outcome, Lost):
-                        raise InvalidTest(f"the run of {plan.replay} was lost: {outcome.reason}")
-                    yield plan, outcome
+            tasks = map(self._task, list(chosen) if in_rounds else chosen)
+            yield Round(tasks, max(1, min(self._baseline.jobs, size)))
+            run_count += size
+
+    def _task(self, plan: Plan) -> _Task:
+        with_faults = [finding for finding in self._verdict.findings if finding.faults]
+        known_causes = [cause for finding in with_faults for cause in finding.causes]
+        return plan, self._verdict.mask, known_causes
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
         """Count a run in the verdict, and file its violations under their causes.

@@ -10,17 +10,16 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from hashlib import sha256
 from importlib import import_module
-from itertools import takewhile
 from random import Random
 from typing import Final
 
 from attrs import Factory, define, frozen
 
-from kube_actors.campaign import Finding, Lost, Next, WorkerPool, run_rounds
+from kube_actors.campaign import Budget, Finding, Round, WorkerPool, run_rounds
 from kube_actors.faults import Evidence
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
@@ -124,18 +123,9 @@ def run_campaign(
     for name in scenarios:
         Variant.find(name, faults, mutant, protocol)
     campaign = Campaign()
-    has_time = partial(_has_time, campaign, expired)
     rarity = Rarity(tuple(scenarios), Random(f"rare/{len(seeds)}"))
     ordered_tasks = (Task(name, seed, limit_s) for seed in seeds for name in scenarios)
-    rounds = _rare_rounds(rarity, seeds, limit_s) if seek_rare else iter([ordered_tasks])
-
-    def record(result: tuple[Task, Run | Shrunk | Lost]) -> Next:
-        run = _run_of(*result)
-        campaign.record(run)
-        rarity.record(run)
-        on_run(campaign, run)
-        return Next.STOP if len(campaign.found) >= findings_max else Next.RUN
-
+    rounds = _rare_rounds(rarity, seeds, limit_s) if seek_rare else [Round(ordered_tasks)]
     with _catch_sigint() as is_interrupted:
         pool = WorkerPool(
             partial(do_task, faults=tuple(faults), mutant=mutant, protocol=protocol),
@@ -146,24 +136,27 @@ def run_campaign(
             clock=clock,
             stopped=is_interrupted,
         )
-        try:
-            due = takewhile(lambda tasks: has_time(tasks) and not is_interrupted(), rounds)
-            run_rounds(due, lambda tasks: pool.results(takewhile(has_time, tasks)), record)
+        budget = Budget(
+            findings=lambda: len(campaign.found),
+            findings_max=max(findings_max, 1),
+            expired=lambda: campaign.seeds > 0 and expired(),
+            interrupted=is_interrupted,
+            keeps_started=True,
+        )
+        with closing(pool):
+            for _, run in run_rounds(pool, rounds, budget, on_lost=_crashed_run):
+                assert isinstance(run, Run)
+                campaign.record(run)
+                rarity.record(run)
+                on_run(campaign, run)
             pool.close()
             if campaign.found and shrink_s > 0:
                 for task, outcome in pool.results(_shrink_tasks(campaign, jobs, shrink_s)):
                     if isinstance(outcome, Shrunk) and task.run is not None:
                         campaign.shrunk[task.scenario, task.seed] = outcome
                         on_shrunk(task.run, outcome)
-        finally:
-            pool.close()
         campaign.interrupted = is_interrupted()
     return campaign
-
-
-def _has_time(campaign: Campaign, expired: Callable[[], bool], _: object) -> bool:
-    """Return True if another run may start. The first one always may."""
-    return not (campaign.seeds and expired())
 
 
 def _shrink_tasks(campaign: Campaign, jobs: int, shrink_s: float) -> Iterator[Task]:
@@ -176,7 +169,7 @@ def _shrink_tasks(campaign: Campaign, jobs: int, shrink_s: float) -> Iterator[Ta
     return (Task(run.scenario, run.seed, limit_per_run_s, run) for run in runs)
 
 
-def _rare_rounds(rarity: Rarity, seeds: Sequence[int], limit_s: float) -> Iterator[Iterator[Task]]:
+def _rare_rounds(rarity: Rarity, seeds: Sequence[int], limit_s: float) -> Iterator[Round[Task]]:
     """Yield rounds of tasks, each decided when the one before has been recorded."""
     runs_left = len(seeds) * len(rarity.scenarios)
     seeds_used: Counter[str] = Counter()
@@ -186,7 +179,7 @@ def _rare_rounds(rarity: Rarity, seeds: Sequence[int], limit_s: float) -> Iterat
             tasks.append(Task(name, seeds[0] + seeds_used[name], limit_s))
             seeds_used[name] += 1
         runs_left -= len(tasks)
-        yield iter(tasks)
+        yield Round(tasks)
 
 
 @contextmanager
@@ -212,12 +205,9 @@ def _catch_sigint() -> Iterator[Callable[[], bool]]:
         signal.signal(signal.SIGINT, previous_handler)
 
 
-def _run_of(task: Task, outcome: Run | Shrunk | Lost) -> Run:
-    """Return a task's run, or a ``crash`` finding if its worker died or timed out."""
-    assert not isinstance(outcome, Shrunk)
-    if not isinstance(outcome, Lost):
-        return outcome
-    finding = Finding(task.scenario, task.seed, "crash", outcome.reason, 0, 0.0)
+def _crashed_run(task: Task, reason: str) -> Run:
+    """Return a run with a ``crash`` finding, for a task whose worker died or timed out."""
+    finding = Finding(task.scenario, task.seed, "crash", reason, 0, 0.0)
     return Run(task.scenario, task.seed, (finding,), 0, 0.0, "", NOTHING)
 
 

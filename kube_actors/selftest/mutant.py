@@ -17,7 +17,7 @@ from kube_actors._base.compat_hooks import (
     accepts_old_keywords,
     current_mutant,
 )
-from kube_actors.campaign import Finding
+from kube_actors.campaign import Finding, Round, run_rounds
 from kube_actors.selftest.scenario import Scenario
 from kube_actors.simulation import Patch, inside
 
@@ -108,8 +108,8 @@ class Mutant:
         """Inject the mutant and run seeds (``seeds_max`` by default) until a violation."""
         limit = self.seeds_max if seeds is None else seeds
         with self.injected():
-            for seed in range(limit):
-                for finding in self.scenario.run(seed).findings:
+            for seed, run in run_rounds(self.scenario.run, [Round(range(limit))]):
+                for finding in run.findings:
                     if not self.invariants or finding.property in self.invariants:
                         return Caught(self, seed + 1, finding)
         return Caught(self, limit, None)

@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import astuple, evolve, field, frozen
 
+from kube_actors.campaign import Round, run_rounds
 from kube_actors.client import Client
 from kube_actors.faults import Evidence
 from kube_actors.operators import InvalidTest, Program, Verdict
@@ -167,11 +168,14 @@ class World:
         )
         __tracebackhide__ = True  # The reader must fix the operator, not this code.
         self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
-        for seed in self.settings.seeds:
+
+        def run_seed(seed: int) -> Run:
             faults = list(draw_schedule(seed, plan.shape).faults)
             for name in self._operators if "crash" in self.settings.faults else ():
                 faults += draw_kills(seed, name, self.settings.seconds)
-            run = self._live(plan, always, seed, FaultSchedule.of(faults))
+            return self._live(plan, always, seed, FaultSchedule.of(faults))
+
+        for seed, run in run_rounds(run_seed, [Round(self.settings.seeds)]):
             if run.findings:
                 self._tell(plan, always, run)
             self.digests[seed] = run.digest

@@ -3,13 +3,14 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from enum import Enum
+from itertools import islice
 from pathlib import Path
 from random import Random
 from typing import Any, Final
 
 from attrs import evolve
 
-from kube_actors.campaign import Lost, run_in_order
+from kube_actors.campaign import Round, run_rounds
 from kube_actors.consensus import LabError, Status
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violation
@@ -56,16 +57,16 @@ def compare(
         short_setup = evolve(point.setup, duration_s=point.warmup_s + _AUDITED_S, check=False)
         check_determinism(point.protocol, run_seeds[0], point.schedule, short_setup)
     tasks = ((index, seed) for index in range(len(points)) for seed in run_seeds)
-    runs = run_in_order(
-        lambda task: _measure(points[task[0]], task[1], counts_bytes), tasks, jobs=jobs
+    runs = run_rounds(
+        lambda task: _measure(points[task[0]], task[1], counts_bytes),
+        [Round(tasks, jobs)],
+        on_lost=lambda task, reason: LabError(f"seed {task[1]}: {reason}"),
     )
     rows: list[Row] = []
     with closing(runs):
         for point in points:
             measured = {}
-            for seed, result in zip(run_seeds, runs, strict=False):
-                if isinstance(result, Lost):
-                    raise LabError(f"seed {seed}: {result.reason}")
+            for (_, seed), result in islice(runs, len(run_seeds)):
                 measured[seed] = result
                 on_run(len(rows) * len(run_seeds) + len(measured), len(points) * len(run_seeds))
             rows.append(_row(experiment, point, measured))

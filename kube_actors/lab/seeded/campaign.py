@@ -7,14 +7,21 @@ import gc
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Generator, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from random import Random
 from typing import Final
 
 from attrs import Factory, define, evolve, field, frozen
 
-from kube_actors.campaign import Corpus, Finding, Lost, Next, State, run_in_order, run_rounds
+from kube_actors.campaign import (
+    Budget,
+    Corpus,
+    Finding,
+    Round,
+    State,
+    run_rounds,
+)
 from kube_actors.consensus import LabError, Protocol
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation
@@ -138,22 +145,22 @@ def run_seeds(
         vary = () if setup else SIZES
     campaign = _Campaign(protocol, setup or Setup(), schedule, faults, vary, seeds)
     summary = campaign.summary
-
-    def record(finished: tuple[_Task, _Result]) -> Next:
-        task, result = finished
-        campaign.record(task, result)
-        if result.violation or not task.is_variant:
-            on_seed(summary)
-        if result.violation:
-            failures.append(finished)
-            return Next.STOP
-        if expired():
-            return Next.STOP
-        # The rest of the round would only wait for the same check to fail.
-        return Next.ROUND if result.excuse else Next.RUN
-
     failures: list[tuple[_Task, _Result]] = []
-    run_rounds(campaign.rounds(seek_new), lambda tasks: campaign.run_all(tasks, jobs), record)
+    results = run_rounds(
+        campaign.run,
+        (Round(tasks, jobs) for tasks in campaign.rounds(seek_new)),
+        Budget(findings=lambda: len(failures), findings_max=1, expired=expired),
+        on_lost=lambda task, reason: LabError(f"seed {task.seed}: {reason}"),
+        # The rest of the round would only wait for the same check to fail.
+        ends_round=lambda result: bool(result.excuse),
+    )
+    with closing(results):
+        for task, result in results:
+            campaign.record(task, result)
+            if result.violation or not task.is_variant:
+                on_seed(summary)
+            if result.violation:
+                failures.append((task, result))
     for task, result in failures:
         assert result.violation is not None
         try:
@@ -276,16 +283,6 @@ class _Campaign:
         if self._excuses[LASTING_CUT] >= _EXCUSED_CUTS_MAX:
             mix = evolve(mix, ends_with_cut=False)
         return _Task(seed, mix)
-
-    def run_all(
-        self, tasks: list[_Task], jobs: int
-    ) -> Generator[tuple[_Task, _Result], None, None]:
-        """Yield each task with its result, in order. Raises LabError."""
-        with closing(run_in_order(self.run, tasks, jobs=jobs)) as results:
-            for task, result in zip(tasks, results, strict=True):
-                if isinstance(result, Lost):
-                    raise LabError(f"seed {task.seed}: {result.reason}")
-                yield task, result
 
     def run(self, task: _Task) -> _Result:
         """Make one run in a worker and summarize it.

@@ -5,13 +5,12 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
-from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
 from attrs import evolve
 
-from kube_actors.campaign import Lost, run_in_order, suggestion
+from kube_actors.campaign import Budget, Round, run_rounds, suggestion
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
@@ -82,7 +81,7 @@ def search_scenarios(
     """
     _require_example(test)
     accepted_ids = read_accepted(accepted)
-    limits = _Limits(clock, clock() + time_s, budget, findings_max, accepted_ids)
+    deadline_s = clock() + time_s
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
@@ -99,7 +98,15 @@ def search_scenarios(
         selected = _select(
             generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
         )
-        campaign = _Campaign(test, baseline, limits, progress)
+        limits = Budget(
+            findings=lambda: count_new(verdict, accepted_ids),
+            findings_max=findings_max,
+            runs=lambda: verdict.runs,
+            runs_max=budget,
+            expired=lambda: clock() >= deadline_s,
+            keeps_started=True,
+        )
+        campaign = _Campaign(baseline, limits, clock, deadline_s, progress)
         if points and len(selected) > 1:
             raise InvalidTest(f"inject needs one scenario, but {len(selected)} are selected")
         if points:
@@ -139,14 +146,6 @@ def _select(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scen
     return [scenario for scenario in scenarios if scenario.name in chosen]
 
 
-class _Limits(NamedTuple):
-    clock: Callable[[], float]
-    deadline_s: float
-    budget: int
-    findings_max: int
-    accepted: frozenset[str]
-
-
 class _Reference(NamedTuple):
     """A scenario's test, and the fault-free run with which its other runs are compared."""
 
@@ -162,16 +161,23 @@ class _Campaign:
     """
 
     def __init__(
-        self, test: OperatorTest, baseline: Baseline, limits: _Limits, progress: Progress
+        self,
+        baseline: Baseline,
+        limits: Budget,
+        clock: Callable[[], float],
+        deadline_s: float,
+        progress: Progress,
     ) -> None:
-        self._test = test
+        self._test = test = baseline.test
         self._jobs = baseline.jobs
         self._verdict = baseline.verdict
         self._limits = limits
         self._progress = progress
         # A command makes few runs, and scenarios would take half of them.
         self._extra_injections = 2 if _is_forked_command(test) else 0
-        self._began_s = limits.clock()
+        self._clock = clock
+        self._began_s = clock()
+        self._allowed_s = deadline_s - self._began_s
         fault_free, mask = self._verdict.fault_free, self._verdict.mask
         self.checkpoints = Checkpoints(test, fault_free, mask, steps=[0])
         self._prober = Prober(test, fault_free, mask, self.checkpoints)
@@ -206,15 +212,15 @@ class _Campaign:
         queue = ScenarioQueue(scenarios, self._cache.turn)
         if not self._baselines[OWN].is_finished:
             self._start_early(queue, len(scenarios))
-        while (queue or self._injections) and not self._reached_limit():
-            with closing(self._results(self._next_batch(queue))) as results:
-                for task, result in results:
-                    self._add(queue, task, result, with_faults)
-                    self._update_coverage(len(scenarios))
+        batches = iter(lambda: self._next_batch(queue), [])
+        with closing(self._results(batches)) as results:
+            for task, result in results:
+                self._add(queue, task, result, with_faults)
+                self._update_coverage(len(scenarios))
         self._update_coverage(len(scenarios))
         remaining = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
-        if remaining or self._verdict.runs < self._injections.total:
-            self._verdict.notes.append(f"stopped early, by {self._reached_limit()}")
+        if self._limits.reached and (remaining or self._verdict.runs < self._injections.total):
+            self._verdict.notes.append(f"stopped early, by {self._limits.reached.value}")
 
     def _start_early(self, queue: ScenarioQueue, total: int) -> None:
         """Try the likeliest points of the user's scenario, and only then finish its baseline.
@@ -224,10 +230,10 @@ class _Campaign:
         baseline, verdict, own = self._baselines[OWN], self._verdict, queue.pop()
         self._add_reference(own, verdict.fault_free, verdict.mask)
         conditions = self._references[OWN].mask, self._jobs
-        count = min(_EARLY_RUNS, self._limits.budget, len(self._injections))
+        count = min(_EARLY_RUNS, self._limits.runs_max, len(self._injections))
         batch = [self._injections.pop() for _ in range(count)]
         failed = []
-        with closing(self._results(batch)) as results:
+        with closing(self._results([batch])) as results:
             for task, result in results:
                 if isinstance(result, Record) and result.violations:
                     failed.append((task, result))
@@ -242,24 +248,21 @@ class _Campaign:
         self._update_coverage(total)
         is_valid = conditions == (self._references[OWN].mask, self._jobs)
         for task, record in failed:
-            if self._reached_limit() and count_new(verdict, self._limits.accepted):
+            if self._limits.check() and self._limits.findings():
                 break
             self._add(queue, task, record if is_valid else self._run_task(task), with_faults=True)
             self._update_coverage(total)
 
     def _results(
-        self, batch: Sequence[Scenario | Injection]
+        self, batches: Iterable[Sequence[Scenario | Injection]]
     ) -> Generator[tuple[Scenario | Injection, Probe | Record], None, None]:
         """Run tasks up to a limit. Those that have started when the time is up still count."""
-        jobs = max(1, min(self._jobs, len(batch)))
-        tasks = takewhile(lambda task: not self._reached_limit(), batch)
-        with closing(run_in_order(self._run_task, tasks, jobs=jobs)) as results:
-            for task, result in zip(batch, results, strict=False):
-                if isinstance(result, Lost):
-                    raise InvalidTest(f"a run was lost: {result.reason}")
-                yield task, result
-                if self._reached_limit() not in ("", "--time"):
-                    return
+        return run_rounds(
+            self._run_task,
+            (Round(batch, max(1, min(self._jobs, len(batch)))) for batch in batches),
+            self._limits,
+            on_lost=lambda task, reason: InvalidTest(f"a run was lost: {reason}"),
+        )
 
     def _add(
         self,
@@ -283,14 +286,6 @@ class _Campaign:
             self._cache.add(task.name, revealed=revealed)
             if revealed:  # The next search reaches this run through its scenario.
                 self._cache.add(task.scenario, revealed=True)
-
-    def _reached_limit(self) -> str:
-        limits, verdict = self._limits, self._verdict
-        if count_new(verdict, limits.accepted) >= limits.findings_max:
-            return "--findings"
-        if verdict.runs >= limits.budget:
-            return "--budget"
-        return "--time" if limits.clock() >= limits.deadline_s else ""
 
     def _next_batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
         """Choose the next runs: two injections for each scenario, which itself costs two runs.
@@ -461,11 +456,11 @@ class _Campaign:
                 f"their injection points: {verdict.runs} of {injections.total} ({tried or 'none'})"
                 f"; {injections.new} of the rest are unlike any that was tried"
             )
-        elapsed_s = max(limits.clock() - self._began_s, 1e-3)
-        runs_by_deadline = max(verdict.runs, 1) * (limits.deadline_s - self._began_s) / elapsed_s
+        elapsed_s = max(self._clock() - self._began_s, 1e-3)
+        runs_by_deadline = max(verdict.runs, 1) * self._allowed_s / elapsed_s
         expected_points = injections.total * total / max(self._passed.total(), 1)
         self._progress(
-            verdict, max(int(min(runs_by_deadline, expected_points, limits.budget)), verdict.runs)
+            verdict, max(int(min(runs_by_deadline, expected_points, limits.runs_max)), verdict.runs)
         )
 
 
