@@ -21,7 +21,7 @@ MOVED_MODULES: Final = {
     "simulation.cluster": "selftest.cluster",
     "simulation.consistency": "checkers.consistency",
     "simulation.coverage": "selftest.coverage",
-    "simulation.delta_debugging": "campaign.delta_debugging",
+    "simulation.delta_debugging": "delta_debugging",
     "simulation.entry_point": "cluster.entry_point",
     "simulation.evidence": "faults.evidence",
     "simulation.harness": "selftest.harness",
@@ -49,13 +49,14 @@ MOVED_NAMES: Final = {
         "selftest": (
             "Campaign CatalogueFault Caught Fault FaultSchedule Mutant Patch Run Scenario "
             "ScheduleError Shrunk UnknownMutant UnknownScenario Variant VerbRule "
-            "failures_as_findings find_mutants find_scenario generating load_mutants "
+            "failures_as_findings find_scenario generating "
             "load_scenarios register replay_command run_campaign shrink_schedule"
         ),
         "campaign": (
             "Finding Lost Minimized Recording RecordingError WorkerPool minimize parse_seeds "
             "run_in_order"
         ),
+        "_compat.mutant_listings": ("find_mutants load_mutants"),
         "cluster": ("run"),
         "faults": ("Evidence"),
     },

@@ -1,4 +1,4 @@
-"""The parts that all bug finders share: workers, findings, the shrinker and reports.
+"""The parts that all bug finders share: the search loop, workers, findings and reports.
 
 ``chaos``, ``operators``, ``lab`` and ``selftest`` each add a workload and checks. ``runner``
 runs a cluster under faults, and ``read_checks`` reads users' checks of API objects. Every name
@@ -12,7 +12,6 @@ from kube_actors._base.lazy import lazy_exports
 if TYPE_CHECKING:
     from kube_actors.campaign.checks import Check, check_failure, find_unknown_name, read_checks
     from kube_actors.campaign.corpus import Corpus, State
-    from kube_actors.campaign.delta_debugging import Minimized, minimize
     from kube_actors.campaign.finding import Finding, describe_exception
     from kube_actors.campaign.logs import captured_logs
     from kube_actors.campaign.recording import Recording, RecordingError
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
     from kube_actors.campaign.seeds import parse_seeds
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
     from kube_actors.campaign.workers import Lost, WorkerPool, run_in_order
+    from kube_actors.delta_debugging import Minimized, minimize
 else:
     __getattr__ = lazy_exports(__name__)
 

@@ -1,7 +1,9 @@
 """The import paths from before the testing packages moved lead to today's objects."""
 
 import re
+import sys
 from importlib import import_module
+from importlib.util import find_spec, module_from_spec
 from pathlib import Path
 
 import kube_actors
@@ -35,3 +37,13 @@ def test_the_package_uses_no_old_path():
     assert [
         p for p in paths if p.parent.name != "_compat" and old.search(p.read_text("utf-8"))
     ] == []
+
+
+def test_folder_left_by_a_moved_package_does_not_hide_its_alias(tmp_path, monkeypatch) -> None:
+    (tmp_path / "soak" / "__pycache__").mkdir(parents=True)
+    monkeypatch.setattr(kube_actors, "__path__", [*kube_actors.__path__, str(tmp_path)])
+    monkeypatch.delitem(sys.modules, "kube_actors.soak", raising=False)
+    spec = find_spec("kube_actors.soak")
+    module = module_from_spec(spec)
+    spec.loader.exec_module(module)
+    assert callable(module.run_sweep)

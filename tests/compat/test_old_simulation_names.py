@@ -5,6 +5,7 @@ from pkgutil import resolve_name
 import pytest
 from attrs import evolve
 
+from kube_actors import selftest
 from kube_actors._compat import MUTANT_NAMES
 from kube_actors.lab import Stepper
 from kube_actors.simulation import Mutant, find_mutants, load_mutants
@@ -51,15 +52,17 @@ def test_catalogue_faults_are_still_translated_for_a_scenario_with_its_own_verbs
 def test_released_mutant_name_is_still_its_key_and_its_name(name: str) -> None:
     (mutant,) = find_mutants([name])
     assert mutant.name == name
-    assert load_mutants()[name] == load_mutants().get(name) == mutant
+    assert dict(load_mutants())[name] == selftest.load_mutants().get(name) == mutant
+    assert mutant in find_mutants()
+    assert len(load_mutants()) == len(selftest.load_mutants())
 
 
 def test_every_old_mutant_name_finds_the_renamed_mutant_and_is_not_listed() -> None:
-    mutants = load_mutants()
+    mutants = selftest.load_mutants()
     for old, new in MUTANT_NAMES.items():
         assert mutants[old].apply is mutants[new].apply
     assert set(mutants).isdisjoint(MUTANT_NAMES)
-    assert load_mutants("raft").get("reads at home") is None
+    assert selftest.load_mutants("raft").get("reads at home") is None
 
 
 def test_trace_with_an_old_mutant_name_replays(tmp_path) -> None:

@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 from kube_actors.checkers.linearizability.history import Operation
 from kube_actors.checkers.linearizability.models import Model, exact
 from kube_actors.checkers.linearizability.search import Search
+from kube_actors.delta_debugging import remove_chunks
 
 __all__ = ["BadPart", "smallest_bad_part"]
 
@@ -124,27 +125,19 @@ class _Shrinker:
 
     def relax(self, history: list[Operation]) -> None:
         """Relax constraints, in chunks and then singly, while the history still fails."""
-        chunk_size = max(1, len(history) // 2)
-        while True:
-            removed = False
-            start = 0
-            while start < len(history):
-                if self.is_out_of_time():
-                    return
-                candidate = self._relax_range(
-                    history, range(start, min(start + chunk_size, len(history)))
-                )
-                if candidate != history and self.is_non_linearizable(candidate):
-                    history = candidate
-                    removed = True
-                else:
-                    start += chunk_size
-            if chunk_size > 1:
-                chunk_size //= 2
-            elif not removed:
-                return
 
-    def _relax_range(self, history: list[Operation], indexes: range) -> list[Operation]:
+        def relax_chunk(indexes: Sequence[int]) -> bool:
+            nonlocal history
+            candidate = self._relax_range(history, indexes)
+            if fails := candidate != history and self.is_non_linearizable(candidate):
+                history = candidate
+            return fails
+
+        sizes = None
+        while remove_chunks(lambda: range(len(history)), relax_chunk, sizes, self.is_out_of_time):
+            sizes = [1]
+
+    def _relax_range(self, history: list[Operation], indexes: Sequence[int]) -> list[Operation]:
         """Return the history with the operations at ``indexes`` relaxed.
 
         Those that may change the state get an unknown outcome, and the others are dropped.

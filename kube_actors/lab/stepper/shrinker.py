@@ -14,6 +14,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.consensus import LabError
+from kube_actors.delta_debugging import coarse_sizes, remove_chunks
 from kube_actors.invariants import Violation
 from kube_actors.lab.stepper.guard import guarded
 from kube_actors.lab.stepper.machines import GroupMachine, Message, ModelMachine, load_machine
@@ -118,17 +119,13 @@ class _Shrinker:
 
     def _remove_chunks(self, kinds: Sequence[str], finest: int) -> None:
         """Remove actions of some kinds, or of any, in halving chunks down to ``1 / finest``."""
-        size = len(self._best)
-        while True:
-            ids = [
+
+        def ids() -> list[Hashable]:
+            return [
                 action.id for action in self._actions() if not kinds or action.step.action in kinds
             ]
-            size = min(size, len(ids))
-            if not size or size * finest < len(ids):
-                return
-            for first in range(0, len(ids), size):
-                self._remove(set(ids[first : first + size]))
-            size = (size + 1) // 2 if size > 1 else 0
+
+        remove_chunks(ids, lambda chunk: self._remove(set(chunk)), coarse_sizes(ids, finest))
 
     def _remove_pairs(self) -> None:
         """Remove one or two nearby actions, and let any message of its kind replace a lost one."""

@@ -1,16 +1,57 @@
-"""The shrinker: delta debugging (Zeller and Hildebrandt 2002) over a list of faults of any type.
+"""Delta debugging (Zeller and Hildebrandt 2002): the engine of every shrinker.
 
-It removes large runs of faults, then smaller ones, then weakens each fault that remains, and
-repeats until nothing changes. It always returns the smallest list that was seen to fail.
+``remove_chunks`` tries to remove large runs of a failure's parts, and then smaller ones. A shrinker
+says what the parts are, and judges each candidate. ``minimize`` is the one for lists of faults: it
+also weakens those that remain, and always returns the smallest list that was seen to fail.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Generic, TypeVar
 
 from attrs import define, frozen
 
 T = TypeVar("T")
 F = TypeVar("F")
+
+
+def remove_chunks(
+    parts: Callable[[], Sequence[T]],
+    remove: Callable[[Sequence[T]], bool | None],
+    sizes: Iterable[int] | None = None,
+    expired: Callable[[], bool] = lambda: False,
+) -> bool:
+    """Offer chunks of adjacent parts for removal; return True if the last pass removed one.
+
+    Args:
+        parts: Lists the parts of the smallest failure so far.
+        remove: Tries the failure without a chunk. If it returns True, the parts are listed again,
+            and those now in the chunk's place are tried next.
+        sizes: The chunk size of each pass; by default half of the parts, halving down to one.
+        expired: Ends the search early when it returns True.
+    """
+    if sizes is None:
+        half = max(len(parts()) // 2, 1)
+        sizes = (half >> shift for shift in range(half.bit_length()))
+    removed = False
+    for size in sizes:
+        current, start, removed = parts(), 0, False
+        while chunk := current[start : start + size]:
+            if expired():
+                return False
+            if remove(chunk):
+                current, removed = parts(), True
+            else:
+                start += size
+    return removed
+
+
+def coarse_sizes(parts: Callable[[], Sequence[T]], finest: int) -> Iterator[int]:
+    """Yield chunk sizes that halve from all the parts down to ``1 / finest`` of those left."""
+    size = count = len(parts())
+    while size and size * finest >= count:
+        yield size
+        count = len(parts())
+        size = min((size + 1) // 2, count) if size > 1 else 0
 
 
 @frozen
@@ -80,20 +121,17 @@ class _Search(Generic[T, F]):
 
     def drop(self, keep: Callable[[T], bool]) -> None:
         """Remove runs of faults: half of them at first, single ones at last."""
-        chunk_size = max(sum(not keep(fault) for fault in self.best) // 2, 1)
-        while chunk_size:
-            start = 0
-            while not self.is_exhausted:
-                removable = [index for index, fault in enumerate(self.best) if not keep(fault)]
-                removed = set(removable[start : start + chunk_size])
-                if not removed:
-                    break
-                candidate = tuple(
-                    fault for index, fault in enumerate(self.best) if index not in removed
-                )
-                if not self.fails(candidate):
-                    start += chunk_size
-            chunk_size //= 2
+
+        def removable() -> list[int]:
+            return [index for index, fault in enumerate(self.best) if not keep(fault)]
+
+        def remove(indexes: Sequence[int]) -> bool:
+            removed = set(indexes)
+            return self.fails(
+                tuple(fault for index, fault in enumerate(self.best) if index not in removed)
+            )
+
+        remove_chunks(removable, remove, expired=lambda: self.is_exhausted)
 
     def weaken(self, weakeners: Sequence[Callable[[T], T | None]]) -> None:
         for index in range(len(self.best)):
