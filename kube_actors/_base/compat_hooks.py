@@ -88,6 +88,13 @@ class OldAttribute:
         return old_attribute(instance, self._member)
 
 
+class OldClassMethod(OldAttribute):
+    """A class method that a class had in an earlier release."""
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        return super().__get__(owner)
+
+
 class WritableOldAttribute(OldAttribute):
     """An old attribute that callers also assign to."""
 

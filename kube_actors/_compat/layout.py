@@ -47,8 +47,8 @@ MOVED_NAMES: Final = {
     "simulation": {
         "invariants": ("Invariant InvariantViolation Violation Violations"),
         "selftest": (
-            "Campaign CatalogueFault Caught Fault FaultSchedule Mutant Patch Run Scenario "
-            "ScheduleError Shrunk UnknownMutant UnknownScenario Variant VerbRule "
+            "Campaign Caught Mutant Patch Run Scenario "
+            "ScheduleError Shrunk UnknownMutant UnknownScenario Variant "
             "failures_as_findings find_scenario generating "
             "load_scenarios register replay_command run_campaign shrink_schedule"
         ),
@@ -59,7 +59,9 @@ MOVED_NAMES: Final = {
         "_compat.mutant_listings": ("find_mutants load_mutants"),
         "cluster": ("run"),
         "faults": ("Evidence"),
+        "_compat.schedules": "CatalogueFault Fault FaultSchedule VerbRule",
     },
+    "simulation.schedule": {"_compat.schedules": "CatalogueFault Fault FaultSchedule VerbRule"},
     "debug": {
         "faults": (
             "ApiChaos ApiFault ApiFaults AskedMessages AskedSequence AskedTrace EVENTS FaultHit "

@@ -12,8 +12,8 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors import faults
+from kube_actors._compat.schedules import Fault, VerbRule
 from kube_actors.faults import UnsupportedFault
-from kube_actors.selftest import Fault, FaultSchedule, VerbRule
 
 FAULTS_MAX: Final = 10_000
 RESTART_S: Final = 0.01
@@ -58,7 +58,7 @@ class FaultSupport:
 
 def translate_schedule(
     schedule: faults.Schedule, support: FaultSupport, seed: int
-) -> FaultSchedule:
+) -> faults.Schedule:
     """Return the simulator schedule that injects the faults of ``schedule``.
 
     Args:
@@ -80,7 +80,7 @@ def translate_schedule(
                 raise UnsupportedFault(f"the schedule affects more than {FAULTS_MAX} targets")
         except (UnsupportedFault, faults.UnknownTarget) as error:
             raise UnsupportedFault(f"{entry}: {error}") from None
-    return FaultSchedule.of(found)
+    return faults.Schedule(fault.entry for fault in found)
 
 
 def _translate_entry(entry: faults.Entry, support: FaultSupport, random: Random) -> Iterator[Fault]:

@@ -3,17 +3,19 @@
 Most verbs have become the generator's pattern of the same name, which builds their fault.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Final
-
-from attrs import evolve
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import permutations
+from typing import TYPE_CHECKING, Any, Final
 
 from kube_actors import faults
-from kube_actors.selftest import CatalogueFault, Fault, VerbRule
+from kube_actors._compat.schedules import CatalogueFault, Fault, VerbRule, parse_lines
+from kube_actors.faults import Entry, Schedule
 
 if TYPE_CHECKING:
     from kube_actors.selftest.harness import Pattern
     from kube_actors.selftest.raft import SwarmConfig
+
+__all__ = ["READERS", "RULES", "parse_lines"]
 
 _NONE, _ONE, _TWO, _MANY = (0, 0), (1, 1), (2, 2), (1, 8)
 
@@ -147,57 +149,70 @@ RULES: Final = {"raft": _RAFT, "store": _STORE, "cluster": _CLUSTER}
 """The verbs of each simulation."""
 
 
-def _read(schedule: Iterable[Fault], patterns: "Mapping[str, Pattern]") -> Iterator[CatalogueFault]:
+class _DestroyActors(faults.Destroy):
+    """The verb ``dead``, which unlike ``destroy`` may name actors."""
+
+    names_actors = True
+
+
+def _checked(
+    schedule: Schedule, simulation: str, targets: Collection[str], end_s: float
+) -> Iterator[Fault]:
+    schedule.check(RULES[simulation], targets, end_s=end_s, catalogue=lambda fault: None)
+    yield from schedule.faults
+
+
+def _read(schedule: Iterable[Fault], patterns: "Mapping[str, Pattern]") -> Iterator[Entry]:
     for old in schedule:
         if isinstance(old, CatalogueFault):
-            yield old
+            yield old.entry
+        elif old.verb == "dead":
+            yield Entry.at(old.at_s, _DestroyActors(old.targets))
         else:
-            fault = patterns[old.verb].build(old.targets, old.amount)
-            yield evolve(CatalogueFault.at(old.at_s, fault, old.until_s), targets=old.targets)
+            yield Entry.at(old.at_s, patterns[old.verb].build(old.targets, old.amount), old.until_s)
 
 
-def _read_store(schedule: Iterable[Fault]) -> list[CatalogueFault]:
+def _read_store(schedule: Schedule, swarm: Any) -> list[Entry]:
     from kube_actors.selftest.store.faults import PATTERNS
 
-    return list(_read(schedule, PATTERNS))
+    return list(_read(_checked(schedule, "store", swarm.addresses, swarm.faults_s), PATTERNS))
 
 
-def _read_cluster(schedule: Iterable[Fault]) -> list[CatalogueFault]:
+def _read_cluster(schedule: Schedule, shape: Any) -> list[Entry]:
     from kube_actors.selftest.cluster.faults import PATTERNS, one_drift_at_a_time
 
-    return one_drift_at_a_time(_read(schedule, PATTERNS))
+    checked = _checked(schedule, "cluster", shape.targets, shape.faults_s)
+    return one_drift_at_a_time(_read(checked, PATTERNS))
 
 
-def _read_raft(schedule: Iterable[Fault], swarm: "SwarmConfig") -> list[CatalogueFault]:
-    found = (
-        old if isinstance(old, CatalogueFault) else _raft_fault(old, swarm) for old in schedule
-    )
+def _read_raft(schedule: Schedule, swarm: "SwarmConfig") -> list[Entry]:
+    links = (f"{source}>{target}" for source, target in permutations(swarm.every_id, 2))
+    checked = _checked(schedule, "raft", [*map(str, swarm.every_id), *links], swarm.faults_s)
+    found = (f.entry if isinstance(f, CatalogueFault) else _raft_fault(f, swarm) for f in checked)
     return list(filter(None, found))
 
 
-def _raft_fault(old: Fault, swarm: "SwarmConfig") -> CatalogueFault | None:
+def _raft_fault(old: Fault, swarm: "SwarmConfig") -> Entry | None:
     """Read one verb; return None if it has no effect."""
     from kube_actors.selftest.raft.faults import LEADER, PATTERNS, stores
 
     members = [int(end) for target in old.targets for end in target.split(">")]
     if old.verb == "operations":
-        return CatalogueFault.at(old.at_s, faults.Operations(int(old.amount)))
+        return Entry.at(old.at_s, faults.Operations(int(old.amount)))
     if old.verb in ("dead", "dead-leader"):
-        return CatalogueFault.at(
-            swarm.faults_s, faults.Destroy(stores(*members) if members else LEADER)
-        )
+        return Entry.at(swarm.faults_s, faults.Destroy(stores(*members) if members else LEADER))
     if old.verb == "slow-network":
-        return CatalogueFault.at(old.at_s, faults.ResidualLatency(old.amount))
+        return Entry.at(old.at_s, faults.ResidualLatency(old.amount))
     if old.verb in ("deaf", "slow-link"):
         source, target = map(stores, members)
         cut = faults.ResidualCut(source, peers=target, direction="out")
         delay = faults.ResidualDelay(source, old.amount, peers=target, direction="out")
-        return CatalogueFault.at(old.at_s, cut if old.verb == "deaf" else delay)
+        return Entry.at(old.at_s, cut if old.verb == "deaf" else delay)
     if old.verb in ("replay", "clock-step") and old.amount < 1:
         return None
     fault = PATTERNS[old.verb].fault(members, old.amount, swarm)
-    return CatalogueFault.at(old.at_s, fault, old.until_s) if fault else None
+    return Entry.at(old.at_s, fault, old.until_s) if fault else None
 
 
 READERS: Final = {"raft": _read_raft, "store": _read_store, "cluster": _read_cluster}
-"""For each simulation, the function that replaces the verbs of a valid schedule."""
+"""For each simulation, the function that validates and replaces the verbs of a schedule."""

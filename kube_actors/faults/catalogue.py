@@ -68,6 +68,10 @@ class Fault:
         """The fault's entry in the catalogue."""
         return CATALOGUE[self.name]
 
+    def weaker(self) -> "Fault | None":
+        """Return a milder form of this fault for the shrinker to try, or None if it has none."""
+        return None
+
     def to_data(self) -> dict[str, Any]:
         """Return JSON data that ``fault_from_data`` reads. Fields at their default are left out."""
         fields = self._fields_to_data()
@@ -115,6 +119,12 @@ class TargetedFault(Fault):
         if not self.targets:
             raise Malformed("targets", f"{self.name} needs at least one target")
         Fault.__attrs_post_init__(self)
+
+    def weaker(self) -> Fault | None:
+        """Drop the last target, unless that would empty its group."""
+        *groups, last = self.targets
+        rest = ",".join(selector.text for selector in parse_selectors(last)[:-1])
+        return attrs.evolve(self, targets=(*groups, rest)) if rest else None
 
 
 @frozen

@@ -257,6 +257,10 @@ class Operations(Fault):
 
     count: int = field(metadata=about("The number of requests.", 0, 100_000))
 
+    def weaker(self) -> Fault | None:
+        """Make fewer requests."""
+        return Operations(int(self.count * 0.6)) if self.count else None
+
 
 @register("straggler", _GROUP, _RAFT)
 @frozen

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import attrs
 
+from kube_actors._base.compat_hooks import OldAttribute, OldClassMethod, accepts_old_fields
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.catalogue import Fault, fault_from_data
 from kube_actors.serialization import Malformed, in_unit, parse_document, read_document, shown
@@ -58,6 +59,21 @@ class Entry:
             raise Malformed("at_s", f"expected a number of seconds from 0, got {shown(self.at_s)}")
         check_duration(self.fault, self.for_s)
 
+    @classmethod
+    def at(cls, at_s: float, fault: Fault, until_s: float | None = None) -> "Entry":
+        """Schedule a fault by its start and its end; None if it is momentary or never healed."""
+        for_s = None if until_s is None else max(round(round(until_s, 8) - at_s, 9), 1e-9)
+        return cls(float(at_s), fault, for_s)
+
+    def ending(self, until_s: float) -> "Entry":
+        """Return this entry with another end."""
+        return Entry.at(self.at_s, self.fault, until_s)
+
+    @property
+    def until_s(self) -> float | None:
+        """The time at which ``for_s`` has passed, without the error of the addition."""
+        return None if self.for_s is None else round(self.at_s + self.for_s, 8)
+
     @property
     def end_s(self) -> float:
         """The time at which the fault is over; infinity if it is never healed."""
@@ -70,6 +86,10 @@ class Entry:
         duration = {} if self.for_s is None else {"for_s": self.for_s}
         return {"at_s": self.at_s, **duration, **self.fault.to_data()}
 
+    def to_json(self) -> str:
+        """Return the entry as one line of JSON."""
+        return json.dumps(self.to_data())
+
     @classmethod
     def from_data(cls, data: object) -> "Entry":
         """Decode what ``to_data`` returns. Raises Malformed."""
@@ -81,6 +101,11 @@ class Entry:
         at_s, for_s = (in_unit(fields.pop(key, None), "s", key) for key in ("at_s", "for_s"))
         return cls(at_s, fault_from_data(fields), for_s)
 
+    def describe(self) -> str:
+        """Name the fault, its start and its end, as a finding lists the faults that were active."""
+        until = "" if self.until_s is None else f" to {self.until_s:g} s"
+        return f"{self.fault} from {self.at_s:g} s{until}"
+
     def __str__(self) -> str:
         duration = "" if self.for_s is None else f" for {self.for_s:g} s"
         return f"at {self.at_s:g} s: {self.fault}{duration}"
@@ -90,14 +115,39 @@ def _in_order(entries: Iterable[Entry]) -> tuple[Entry, ...]:
     return tuple(sorted(entries, key=lambda entry: entry.at_s))
 
 
+@accepts_old_fields
 @frozen
 class Schedule:
     """A fault schedule: the faults to inject during a run, sorted by start time.
 
     Entries with the same start time keep the order in which they were given.
+
+    Attributes:
+        lines: The line of its file from which each entry was read, if that is known.
+        all_entries: The ``entries``, and among them any in the verbs of an earlier release.
     """
 
     entries: tuple[Entry, ...] = attrs.field(default=(), converter=_in_order)
+    lines: tuple[int, ...] = attrs.field(default=(), eq=False, repr=False)
+    all_entries: tuple[Entry, ...] = attrs.field(init=False, repr=False)
+
+    faults, verbs, check = OldAttribute(), OldAttribute(), OldAttribute()
+    of, from_catalogue, from_json_lines = OldClassMethod(), OldClassMethod(), OldClassMethod()
+
+    def __attrs_post_init__(self) -> None:
+        given = tuple(getattr(entry, "entry", entry) for entry in self.entries)
+        object.__setattr__(self, "all_entries", given)
+        object.__setattr__(self, "entries", tuple(e for e in given if not hasattr(e, "verb")))
+
+    @property
+    def has_verbs(self) -> bool:
+        """True if some of its faults are verbs of an earlier release."""
+        return len(self.entries) < len(self.all_entries)
+
+    def until(self, end_s: float) -> "Schedule":
+        """Cut the schedule off at the time at which a run heals all faults."""
+        begun = (entry for entry in self.all_entries if entry.at_s <= end_s)
+        return Schedule(e.ending(end_s) if (e.until_s or 0) > end_s else e for e in begun)
 
     @property
     def end_s(self) -> float:
@@ -108,9 +158,15 @@ class Schedule:
         """Return the schedule as JSON data."""
         return {"format": FORMAT, "faults": [entry.to_data() for entry in self.entries]}
 
+    def to_json_lines(self) -> str:
+        """Return one line of JSON for each entry."""
+        return "".join(f"{entry.to_json()}\n" for entry in self.all_entries)
+
     def to_text(self) -> str:
         """Return the content of a schedule file: JSON, and so YAML too, with one entry per line."""
-        lines = ",\n".join(f"  {json.dumps(entry.to_data())}" for entry in self.entries)
+        if self.has_verbs:
+            return '{"schedule": 1}\n' + self.to_json_lines()
+        lines = ",\n".join(f"  {entry.to_json()}" for entry in self.entries)
         return f'{{"format": {FORMAT}, "faults": [\n{lines}\n]}}\n'
 
     @classmethod

@@ -1,6 +1,6 @@
 """``sim run``: the simulations, checkers and mutants of this project's own Raft, store and cluster.
 
-A ``Scenario`` defines a run and a ``FaultSchedule`` its faults. The targets are independent:
+A ``Scenario`` defines a run and a ``Schedule`` its faults. The targets are independent:
 ``raft`` is a group on an event heap, and ``store`` and ``cluster`` are real actors on virtual
 time. ``run_campaign`` runs many seeds in worker processes, and ``shrink_schedule`` minimizes a
 failure. Every name is imported on first use.
@@ -30,13 +30,7 @@ if TYPE_CHECKING:
         load_scenarios,
         register,
     )
-    from kube_actors.selftest.schedule import (
-        CatalogueFault,
-        Fault,
-        FaultSchedule,
-        ScheduleError,
-        VerbRule,
-    )
+    from kube_actors.selftest.schedule import ScheduleError, check_schedule, parse_schedule
     from kube_actors.selftest.shrink import Shrunk, shrink_schedule
     from kube_actors.selftest.variant import Variant, generating
 else:
@@ -44,10 +38,7 @@ else:
 
 __all__ = [
     "Campaign",
-    "CatalogueFault",
     "Caught",
-    "Fault",
-    "FaultSchedule",
     "Finding",
     "Mutant",
     "Patch",
@@ -59,13 +50,14 @@ __all__ = [
     "UnknownMutant",
     "UnknownScenario",
     "Variant",
-    "VerbRule",
+    "check_schedule",
     "failures_as_findings",
     "find_mutants",
     "find_scenario",
     "generating",
     "load_mutants",
     "load_scenarios",
+    "parse_schedule",
     "register",
     "replay_command",
     "run_campaign",

@@ -20,14 +20,13 @@ from typing import Final
 from attrs import Factory, define, frozen
 
 from kube_actors.campaign import Budget, Finding, Round, WorkerPool, run_rounds
-from kube_actors.faults import Evidence
+from kube_actors.faults import Evidence, Schedule
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
-from kube_actors.selftest.schedule import FaultSchedule
 from kube_actors.selftest.shrink import Shrunk, shrink_schedule
 from kube_actors.selftest.variant import Variant
 
-NOTHING: Final = FaultSchedule()
+NOTHING: Final = Schedule()
 SOUND_MAX: Final = 20_000
 """The number of passing runs that are kept for the report's grid."""
 

@@ -12,8 +12,8 @@ from attrs import field, frozen
 
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording
-from kube_actors.faults import Evidence
-from kube_actors.selftest.schedule import FaultSchedule, ScheduleError
+from kube_actors.faults import Evidence, Schedule
+from kube_actors.selftest.schedule import ScheduleError
 
 SHIPPED: Final = tuple(f"kube_actors.selftest.{target}" for target in ("raft", "store", "cluster"))
 """The packages that register their scenarios when they are imported, the lighter one first."""
@@ -37,7 +37,7 @@ class Run:
     steps: int
     simulated_s: float
     digest: str
-    schedule: FaultSchedule
+    schedule: Schedule
     withheld: tuple[str, ...] = ()
     events: tuple[tuple[str, int], ...] = ()
     evidence: Evidence = field(eq=False, repr=False)
@@ -49,8 +49,8 @@ class Run:
         if self.digest:
             evidence.withheld = len(self.withheld)
             evidence.checked.add(f"the invariants of {self.scenario}")
-            for fault in self.schedule.faults:
-                evidence.count(fault.verb, fault.targets)
+            for entry in self.schedule.all_entries:
+                evidence.count(entry.fault.name, getattr(entry.fault, "targets", ()))
         return evidence
 
 
@@ -69,7 +69,7 @@ class Scenario(Protocol):
         self,
         seed: int,
         *,
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed, and write what happens into ``recording`` if there is one.
@@ -124,7 +124,7 @@ def _import_shipped(module: str) -> None:
 
 
 def failures_as_findings(
-    scenario: str, seed: int, schedule: FaultSchedule, body: Callable[[], Run]
+    scenario: str, seed: int, schedule: Schedule, body: Callable[[], Run]
 ) -> Run:
     """Run ``body``; an exception that it raises becomes the run's finding ``crash``.
 

@@ -1,4 +1,4 @@
-"""Shrinking of a failing ``FaultSchedule``: fewer faults, shorter windows, fewer requests."""
+"""Shrinking of a failing ``Schedule``: fewer faults, shorter windows, fewer requests."""
 
 from collections.abc import Callable
 from typing import Final
@@ -6,9 +6,9 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Finding, minimize
-from kube_actors.faults import Operations, TargetedFault, parse_selectors
+from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.scenario import Run
-from kube_actors.selftest.schedule import CatalogueFault, Fault, FaultSchedule, ScheduleError
+from kube_actors.selftest.schedule import ScheduleError
 
 OPERATIONS: Final = "operations"
 SHORTEST_S: Final = 0.02
@@ -21,8 +21,8 @@ class Shrunk:
     Both schedules violate the invariant of ``finding``.
     """
 
-    before: FaultSchedule
-    after: FaultSchedule
+    before: Schedule
+    after: Schedule
     finding: Finding
     runs: int
 
@@ -37,7 +37,7 @@ class Shrunk:
 
 def shrink_schedule(
     run: Run,
-    repeat: Callable[[FaultSchedule], Run],
+    repeat: Callable[[Schedule], Run],
     *,
     runs_max: int = 400,
     expired: Callable[[], bool] = lambda: False,
@@ -51,9 +51,9 @@ def shrink_schedule(
         raise ValueError(f"seed {run.seed} of {run.scenario} has no finding to shrink")
     original = run.findings[0]
 
-    def reproduce(faults: tuple[Fault, ...]) -> Finding | None:
+    def reproduce(faults: tuple[Entry, ...]) -> Finding | None:
         try:
-            findings = repeat(FaultSchedule.of(faults)).findings
+            findings = repeat(Schedule(faults)).findings
         except ScheduleError:  # A verb that needs all its targets cannot take fewer.
             return None
         return next(
@@ -61,57 +61,32 @@ def shrink_schedule(
         )
 
     smallest = minimize(
-        run.schedule.faults,
+        run.schedule.all_entries,
         original,
         reproduce,
-        weaken=(_with_fewer_requests, _with_half_duration, _without_last_target),
-        keep=lambda fault: fault.verb == OPERATIONS,
+        weaken=(_with_half_duration, _with_weaker_fault),
+        keep=lambda entry: entry.fault.name == OPERATIONS,
         runs_max=runs_max,
         expired=expired,
     )
-    return Shrunk(run.schedule, FaultSchedule.of(smallest.faults), smallest.failure, smallest.runs)
+    return Shrunk(run.schedule, Schedule(smallest.faults), smallest.failure, smallest.runs)
 
 
-def _with_fewer_requests(fault: Fault) -> Fault | None:
-    if _requests_of(fault) < 1:
+def _with_half_duration(entry: Entry) -> Entry | None:
+    if entry.until_s is None or entry.until_s - entry.at_s < SHORTEST_S:
         return None
-    if isinstance(fault, CatalogueFault):
-        return evolve(fault, fault=Operations(int(_requests_of(fault) * 0.6)))
-    return evolve(fault, amount=float(int(fault.amount * 0.6)))
+    return entry.ending(round((entry.at_s + entry.until_s) / 2, 3))
 
 
-def _with_half_duration(fault: Fault) -> Fault | None:
-    if fault.until_s is None or fault.until_s - fault.at_s < SHORTEST_S:
-        return None
-    return evolve(fault, until_s=round((fault.at_s + fault.until_s) / 2, 3))
+def _with_weaker_fault(entry: Entry) -> Entry | None:
+    weaker = entry.fault.weaker()
+    return None if weaker is None else evolve(entry, fault=weaker)
 
 
-def _without_last_target(fault: Fault) -> Fault | None:
-    """Weaken a fault by dropping its last target; return None if that would empty a group."""
-    if isinstance(fault, CatalogueFault) and isinstance(fault.fault, TargetedFault):
-        *groups, last_group = fault.fault.targets
-        remaining_selectors = ",".join(
-            selector.text for selector in parse_selectors(last_group)[:-1]
-        )
-        return (
-            evolve(fault, fault=evolve(fault.fault, targets=(*groups, remaining_selectors)))
-            if remaining_selectors
-            else None
-        )
-    if len(fault.targets) < 2:
-        return None
-    return evolve(fault, targets=fault.targets[:-1])
+def _fault_count(schedule: Schedule) -> int:
+    return sum(entry.fault.name != OPERATIONS for entry in schedule.all_entries)
 
 
-def _fault_count(schedule: FaultSchedule) -> int:
-    return sum(fault.verb != OPERATIONS for fault in schedule.faults)
-
-
-def _request_count(schedule: FaultSchedule) -> int:
-    return sum(map(_requests_of, schedule.faults))
-
-
-def _requests_of(fault: Fault) -> int:
-    if isinstance(fault, CatalogueFault) and isinstance(fault.fault, Operations):
-        return fault.fault.count
-    return int(fault.amount) if fault.verb == OPERATIONS else 0
+def _request_count(schedule: Schedule) -> int:
+    faults = (entry.fault for entry in schedule.all_entries)
+    return sum(getattr(fault, "count", 0) for fault in faults if fault.name == OPERATIONS)

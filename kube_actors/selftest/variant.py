@@ -9,10 +9,9 @@ from typing import Final
 from attrs import frozen
 
 from kube_actors.campaign import Recording
-from kube_actors.faults import CATALOGUE
+from kube_actors.faults import CATALOGUE, Schedule
 from kube_actors.selftest.mutant import Mutant, find_mutants
 from kube_actors.selftest.scenario import Run, Scenario, find_scenario
-from kube_actors.selftest.schedule import FaultSchedule
 from kube_actors.selftest.shrink import OPERATIONS
 
 _DRAWS_MAX: Final = 100
@@ -61,7 +60,7 @@ class Variant:
         self,
         seed: int,
         *,
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed. A ``schedule`` is used as it is. Raises ScheduleError."""
@@ -75,28 +74,25 @@ class Variant:
         names: set[str] = set()
         for seed in range(_SAMPLED_SEEDS):
             for schedule in self._schedules(seed):
-                for verb in schedule.verbs:
-                    names |= _name_and_group(verb)
+                for entry in schedule.all_entries:
+                    names |= _name_and_group(entry.fault.name)
         return names
 
-    def _schedules(self, seed: int) -> Iterator[FaultSchedule]:
+    def _schedules(self, seed: int) -> Iterator[Schedule]:
         schedules = getattr(self.scenario, "schedules", lambda _: ())
         return islice(schedules(seed), _DRAWS_MAX)
 
-    def _filtered_schedule(self, seed: int) -> FaultSchedule:
+    def _filtered_schedule(self, seed: int) -> Schedule:
         """Return the seed's first schedule that has a chosen fault, without its other faults.
 
         The entry that sets the number of requests is kept. Without a match, the result is empty.
         """
         for schedule in self._schedules(seed):
-            if selected_verbs := {
-                name for name in schedule.verbs if _name_and_group(name) & {*self.faults}
-            }:
-                selected_verbs.add(OPERATIONS)
-                return FaultSchedule.of(
-                    fault for fault in schedule.faults if fault.verb in selected_verbs
-                )
-        return FaultSchedule()  # For example, this seed's group has one member and so no link.
+            names = {entry.fault.name for entry in schedule.all_entries}
+            if chosen := {name for name in names if _name_and_group(name) & {*self.faults}}:
+                chosen.add(OPERATIONS)
+                return Schedule(e for e in schedule.all_entries if e.fault.name in chosen)
+        return Schedule()  # For example, this seed's group has one member and so no link.
 
 
 def generating(variants: Collection[Variant]) -> list[Variant]:

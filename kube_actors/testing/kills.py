@@ -14,7 +14,6 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.faults import Entry, KillOperator
-from kube_actors.selftest import CatalogueFault
 from kube_actors.selftest.cluster import ClusterSimulation
 from kube_actors.testing.crashing_transport import CrashingTransport
 
@@ -29,7 +28,7 @@ class _Kill(NamedTuple):
     writes: int
 
 
-def draw_kills(seed: int, name: str, seconds: float) -> Iterator[CatalogueFault]:
+def draw_kills(seed: int, name: str, seconds: float) -> Iterator[Entry]:
     """Generate a seeded random schedule of kills for one operator, spanning ``seconds``.
 
     Each kill happens at a given time, or a few writes after it. The first is scheduled at time 0.
@@ -38,7 +37,7 @@ def draw_kills(seed: int, name: str, seconds: float) -> Iterator[CatalogueFault]
     while at_s < seconds:
         writes = 1 + int(draw.expovariate(1 / LIFE_WRITES))
         kill = KillOperator(name, writes if draw.random() < 0.7 else 0)
-        yield CatalogueFault.of(Entry(round(at_s, 3), kill))
+        yield Entry(round(at_s, 3), kill)
         at_s += RESTART_S + draw.expovariate(1 / LIFE_S)
 
 

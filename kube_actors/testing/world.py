@@ -14,9 +14,9 @@ from attrs import astuple, evolve, field, frozen
 
 from kube_actors.campaign import Round, run_rounds
 from kube_actors.client import Client
-from kube_actors.faults import Evidence
+from kube_actors.faults import Evidence, Schedule
 from kube_actors.operators import InvalidTest, Program, Verdict
-from kube_actors.selftest import FaultSchedule, Run, Shrunk, shrink_schedule
+from kube_actors.selftest import Run, Shrunk, shrink_schedule
 from kube_actors.selftest.cluster import INVARIANTS, Change, ClusterSimulation, Part, Plan
 from kube_actors.selftest.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
@@ -170,10 +170,10 @@ class World:
         self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
 
         def run_seed(seed: int) -> Run:
-            faults = list(draw_schedule(seed, plan.shape).faults)
+            faults = list(draw_schedule(seed, plan.shape).entries)
             for name in self._operators if "crash" in self.settings.faults else ():
                 faults += draw_kills(seed, name, self.settings.seconds)
-            return self._live(plan, always, seed, FaultSchedule.of(faults))
+            return self._live(plan, always, seed, Schedule(faults))
 
         for seed, run in run_rounds(run_seed, [Round(self.settings.seeds)]):
             if run.findings:
@@ -186,10 +186,10 @@ class World:
         plan: Plan,
         always: Always | None,
         seed: int,
-        schedule: FaultSchedule,
+        schedule: Schedule,
         witness: OperatorRecorder | None = None,
     ) -> Run:
-        weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
+        weather = Schedule(entry for entry in schedule.entries if entry.fault.name != KILL)
         parts = tuple(partial(live, *named, schedule.entries) for named in self._operators.items())
         world = ClusterSimulation(
             seed,
@@ -213,7 +213,7 @@ class World:
         )
         finding = run.findings[0]
         again = f"python -m pytest {self._test} --world-seed {run.seed}"
-        faults = [f"    {fault.to_json()}" for fault in shrunk.after.faults]
+        faults = [f"    {fault.to_json()}" for fault in shrunk.after.entries]
         lines = [
             f"seed {run.seed} breaks {finding.property} at {finding.time_s:.1f} s: {finding.text}",
             *_whose(finding.property),
@@ -224,7 +224,7 @@ class World:
         if folder := self._trying.folder:
             broken, faultless = (OperatorRecorder(run.seed, self._operators) for _ in range(2))
             shown = self._live(plan, always, run.seed, shrunk.after, broken).findings[0]
-            self._live(plan, always, run.seed, FaultSchedule(), faultless)
+            self._live(plan, always, run.seed, Schedule(), faultless)
             oracle = PERHAPS_YOURS.get(shown.property, "ours")
             broken.report(faultless, oracle, f"{shown.property}: {shown.text}", again, folder)
             lines.append(f"  report: {folder / 'report.html'}")

@@ -1,5 +1,6 @@
 """The names and module paths that the simulations had in earlier releases still resolve."""
 
+import pickle
 from pkgutil import resolve_name
 
 import pytest
@@ -68,3 +69,19 @@ def test_every_old_mutant_name_finds_the_renamed_mutant_and_is_not_listed() -> N
 def test_trace_with_an_old_mutant_name_replays(tmp_path) -> None:
     Stepper("raft", mutant="a quorum is one less").trace.write(tmp_path / "trace.json")
     assert Stepper.replay(tmp_path / "trace.json").subject.mutant == "a quorum is one less"
+
+
+def test_fault_schedule_is_the_one_schedule_type_with_its_old_members() -> None:
+    from kube_actors.faults import Entry, Kill, Schedule
+    from kube_actors.simulation import CatalogueFault, Fault, FaultSchedule
+
+    kill = Entry(0.5, Kill("store/1"), 1.0)
+    given = (Fault(0.1, "stop", ("a",), 1 / 3, 2), CatalogueFault.of(kill), Fault(4, "go"))
+    schedule = FaultSchedule(faults=given)
+    assert FaultSchedule is Schedule
+    assert (schedule.faults, schedule.entries) == (given, (kill,))
+    assert schedule.verbs == ("go", "kill", "stop")
+    assert schedule.until(0.2).faults == (evolve(given[0], until_s=0.2),)
+    assert evolve(schedule, faults=given[1:2]) == FaultSchedule.from_catalogue(Schedule([kill]))
+    assert FaultSchedule.of(given[1:]) != schedule == pickle.loads(pickle.dumps(schedule))
+    assert {FaultSchedule.from_json_lines(schedule.to_text())} == {schedule}

@@ -6,7 +6,8 @@ from typing import Any
 
 from attrs import evolve
 
-from kube_actors.selftest import FaultSchedule, Run, find_scenario, register
+from kube_actors.faults import Schedule
+from kube_actors.selftest import Run, find_scenario, register
 from kube_actors.selftest.raft import RaftScenario
 from kube_actors.selftest.raft.mutants import AnswersBeforeTheDisk
 
@@ -24,7 +25,7 @@ class Broken:
             os._exit(9)
         while seed == 7:
             threading.Event().wait()
-        return Run(self.name, seed, (), 10, 1.0, f"d{seed}", schedule or FaultSchedule())
+        return Run(self.name, seed, (), 10, 1.0, f"d{seed}", schedule or Schedule())
 
 
 register(Broken())

@@ -11,11 +11,13 @@ from kube_actors import faults
 from kube_actors._compat.verbs import RULES
 from kube_actors.campaign import Recording
 from kube_actors.cli.command import main
-from kube_actors.selftest import CatalogueFault, Fault, FaultSchedule, ScheduleError, find_scenario
+from kube_actors.faults import Schedule
+from kube_actors.selftest import ScheduleError, find_scenario, parse_schedule
 from kube_actors.selftest.cluster import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.faults import Shape
-from kube_actors.selftest.schedule import catalogue_faults
+from kube_actors.selftest.schedule import entries_of
 from kube_actors.selftest.store import StoreSimulation, SwarmConfig
+from kube_actors.simulation import CatalogueFault, Fault
 
 IDLE = Plan(shape=Shape(nodes=1, faults_s=8.0), users=0, registers=False, settle_s=60.0)
 VALUES = {"probability": 0.5, "delay_s": 0.03, "rate": 1.1, "offset_s": 5, "targets": "store/2"}
@@ -28,14 +30,14 @@ def example(name: str, **fields: object) -> faults.Fault:
     )
 
 
-def sequential_schedule(period_s: float, *chosen: faults.Fault) -> FaultSchedule:
+def sequential_schedule(period_s: float, *chosen: faults.Fault) -> Schedule:
     entries = (
         faults.Entry(
             round(period_s * position, 3), fault, period_s / 2 if fault.spec.lasting else None
         )
         for position, fault in enumerate(chosen, 1)
     )
-    return FaultSchedule.from_catalogue(faults.Schedule(entries))
+    return faults.Schedule(entries)
 
 
 def replay(tmp_path: Path, scenario: str, *entries: str) -> Result:
@@ -71,7 +73,7 @@ def test_catalogue_fault_gives_the_same_raft_run_as_its_legacy_verbs(
         Fault(0.25, verb, names, None if verb in instant else end_s, amount)
         for verb, names in verbs
     )
-    schedules = (sequential_schedule(0.25, fault), FaultSchedule.of(written), FaultSchedule())
+    schedules = (sequential_schedule(0.25, fault), Schedule(written), Schedule())
     typed, by_verbs, without = (
         scenario.run(seed, schedule=schedule).digest for schedule in schedules
     )
@@ -83,7 +85,7 @@ def test_every_legacy_raft_verb_maps_to_a_supported_fault() -> None:
     for verb, rule in RULES["raft"].items():
         targets = ("1>2" if rule.of_links else "2",) * rule.targets[0]
         old = Fault(0.1, verb, targets, None if rule.window is False else 0.2, rule.amount[1])
-        (parsed,) = catalogue_faults(FaultSchedule((old,)), "raft", swarm)
+        (parsed,) = entries_of(Schedule((old,)), "raft", swarm)
         assert parsed.fault.name in find_scenario("raft-3").catalogue_faults
 
 
@@ -91,7 +93,7 @@ def test_every_legacy_raft_verb_maps_to_a_supported_fault() -> None:
 def test_generated_schedule_replays_from_the_catalogue_file_format(name: str) -> None:
     scenario = find_scenario(name)
     run = scenario.run(4)
-    parsed = FaultSchedule.from_catalogue(faults.Schedule.parse(run.schedule.to_text()))
+    parsed = faults.Schedule.parse(run.schedule.to_text())
     assert scenario.run(4, schedule=parsed) == run
 
 
@@ -99,7 +101,7 @@ def test_generated_schedule_replays_from_the_catalogue_file_format(name: str) ->
 def test_overlapping_faults_of_a_raft_group_last_until_the_last_one_ends(kind: type) -> None:
     overlapping = [faults.Entry(0.5, kind("store/1"), 0.2), faults.Entry(0.6, kind("store/1"), 0.9)]
     recording = Recording()
-    schedule = FaultSchedule.from_catalogue(faults.Schedule(overlapping))
+    schedule = faults.Schedule(overlapping)
     find_scenario("raft-3").run(1, schedule=schedule, recording=recording)
     sent_s = (message.sent_s for message in recording.messages if message.source == "member 1")
     assert min(time_s for time_s in sent_s if time_s > 0.6) >= 1.5
@@ -108,7 +110,7 @@ def test_overlapping_faults_of_a_raft_group_last_until_the_last_one_ends(kind: t
 def test_leader_selector_is_resolved_at_injection_time() -> None:
     entries = [faults.Entry(at_s, faults.Kill("leader"), 0.1) for at_s in (0, 1)]
     recording = Recording()
-    schedule = FaultSchedule.from_catalogue(faults.Schedule(entries))
+    schedule = faults.Schedule(entries)
     evidence = find_scenario("raft-3").run(1, schedule=schedule, recording=recording).evidence
     *_, leader = (
         event.lane for event in recording.events if event.text == "leader" and event.time_s < 1
@@ -155,7 +157,7 @@ def test_delay_does_not_cancel_packet_loss_on_the_same_link() -> None:
     overlapping = [Fault(0.2, "drop", link, 1.0, 1.0), Fault(0.3, "delay", link, 0.9, 0.01)]
     recording = Recording()
     config = SwarmConfig(faults_s=1.0, holders=0)
-    StoreSimulation(1, config, FaultSchedule.of(overlapping), recording=recording).run()
+    StoreSimulation(1, config, Schedule(overlapping), recording=recording).run()
     sent = (
         message for message in recording.messages if {message.source, message.target} == {*link}
     )
@@ -173,7 +175,7 @@ def test_scheduled_faults_appear_in_the_active_faults_of_the_cluster() -> None:
                 str(handle.fault) for handle in simulation.cluster.faults.active
             )
 
-    schedule = FaultSchedule.of(
+    schedule = Schedule(
         [
             Fault(0.5, "isolate", ("scheduler/1",), 1.5),
             Fault(1.5, "clock-behind", ("node/node-1",), 2.5, 7.0),
@@ -207,7 +209,7 @@ def test_scheduled_faults_appear_in_the_active_faults_of_the_cluster() -> None:
 def test_catalogue_faults_round_trip_through_a_schedule_file(tmp_path: Path) -> None:
     schedule = sequential_schedule(0.25, faults.Pause("store/1"), faults.Redeliver("store/2", 3))
     assert faults.Schedule.parse(schedule.to_text()).entries == schedule.entries
-    assert FaultSchedule.from_json_lines(schedule.to_json_lines()) == schedule
+    assert parse_schedule(schedule.to_json_lines()) == schedule
     result = replay(tmp_path, "raft-5", "at_s: 0.25, for_s: 0.125, fault: pause, targets: store/1")
     assert faults.Schedule.parse(result.stdout).entries == schedule.entries[:1]
     with pytest.raises(ScheduleError, match="takes no catalogue faults"):

@@ -7,13 +7,14 @@ from random import Random
 import pytest
 
 from kube_actors.campaign import parse_seeds
-from kube_actors.selftest import FaultSchedule, Run, run_campaign
+from kube_actors.faults import Schedule
+from kube_actors.selftest import Run, run_campaign
 from kube_actors.selftest.rarity import Rarity
 
 
 def run(scenario: str, *events: str) -> Run:
     counted = tuple((name, 1) for name in events)
-    return Run(scenario, 0, (), 0, 0.0, "", FaultSchedule(), events=(*counted, ("never", 0)))
+    return Run(scenario, 0, (), 0, 0.0, "", Schedule(), events=(*counted, ("never", 0)))
 
 
 def rarity_of(*runs: Run) -> Rarity:

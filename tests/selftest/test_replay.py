@@ -8,8 +8,10 @@ import pytest
 from click.testing import CliRunner, Result
 
 from kube_actors.cli.command import main
-from kube_actors.selftest import Fault, FaultSchedule, find_scenario, load_mutants
+from kube_actors.faults import Schedule
+from kube_actors.selftest import find_scenario, load_mutants, parse_schedule
 from kube_actors.selftest.store import StoreSimulation
+from kube_actors.simulation import Fault
 
 
 def sim(*words: str) -> Result:
@@ -43,7 +45,7 @@ def test_a_shrunk_schedule_has_a_version_and_replays(tmp_path: Path) -> None:
     finding = load_mutants("raft")[name].search().finding
     assert finding is not None
     shrunk = sim("shrink", str(finding.seed), "--mutant", name, "--out", str(path))
-    assert path.read_text().splitlines()[0] == '{"schedule": 1}'
+    assert path.read_text().splitlines()[0] == '{"format": 1, "faults": ['
     replayed = sim(*shlex.split(shrunk.stdout.splitlines()[-1])[3:])
     assert replayed.exit_code == 1
     assert finding.property in replayed.stdout
@@ -54,7 +56,7 @@ def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.M
     path = tmp_path / "schedule"
     ended = Fault(0.0, "pause", ("1",), 0.01)
     lasting = Fault(0.0, "slow-link", ("1>2",))
-    path.write_text(FaultSchedule((ended, lasting)).to_text())
+    path.write_text(Schedule((ended, lasting)).to_text())
     replayed = sim("replay", "0", "--scenario", "raft-3", "--schedule", str(path))
     assert replayed.stdout.endswith(
         "  active faults: residual-delay store/1 delay_s=0.0 peers=store/2 direction=out from 0 s\n"
@@ -70,7 +72,7 @@ def test_a_store_violation_names_its_object_and_only_the_faults_that_are_active(
     monkeypatch.setattr(StoreSimulation, "settle", settle)
     ended = Fault(0.0, "pause", ("store/1",), 0.01)
     lasting = Fault(0.02, "dead", ("store/2",))
-    (finding,) = find_scenario("store").run(0, schedule=FaultSchedule((ended, lasting))).findings
+    (finding,) = find_scenario("store").run(0, schedule=Schedule((ended, lasting))).findings
     assert (finding.object, finding.faults) == ("store/3", ("destroy store/2 from 0.02 s",))
 
 
@@ -78,7 +80,7 @@ def test_schedule_parses_with_and_without_a_version_header() -> None:
     schedule = find_scenario("raft-3").run(1).schedule
     assert schedule.faults
     for text in (schedule.to_text(), schedule.to_json_lines()):
-        assert FaultSchedule.from_json_lines(text) == schedule
+        assert parse_schedule(text) == schedule
 
 
 def test_an_unknown_mutant_is_a_usage_error() -> None:

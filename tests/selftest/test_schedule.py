@@ -3,18 +3,19 @@
 import pytest
 
 from kube_actors._compat.verbs import RULES
+from kube_actors.faults import Schedule
 from kube_actors.selftest import (
-    Fault,
-    FaultSchedule,
     ScheduleError,
     UnknownScenario,
     find_scenario,
+    parse_schedule,
     register,
 )
+from kube_actors.simulation import Fault
 
 
 def test_schedule_round_trips_through_json_lines() -> None:
-    schedule = FaultSchedule.of(
+    schedule = Schedule(
         [
             Fault(2.5, "crash", ("1",), 3.0, 0.5),
             Fault(0.0, "operations", amount=20.0),
@@ -22,7 +23,7 @@ def test_schedule_round_trips_through_json_lines() -> None:
         ]
     )
     assert [fault.at_s for fault in schedule.faults] == [0.0, 1.0, 2.5]
-    assert FaultSchedule.from_json_lines("# mine\n\n" + schedule.to_json_lines()) == schedule
+    assert parse_schedule("# mine\n\n" + schedule.to_json_lines()) == schedule
 
 
 @pytest.mark.parametrize(
@@ -56,7 +57,7 @@ def test_schedule_round_trips_through_json_lines() -> None:
 )
 def test_malformed_fault_is_rejected_with_its_line_number(line: str, message: str) -> None:
     with pytest.raises(ScheduleError) as caught:
-        FaultSchedule.from_json_lines('{"at_s": 0, "verb": "lose"}\n' + line)
+        parse_schedule('{"at_s": 0, "verb": "lose"}\n' + line)
     assert caught.value.line == 2
     assert message in str(caught.value)
 
@@ -75,7 +76,7 @@ def test_malformed_fault_is_rejected_with_its_line_number(line: str, message: st
     ],
 )
 def test_unsupported_fault_is_rejected_with_its_line_number(fault: Fault, message: str) -> None:
-    schedule = FaultSchedule((Fault(0, "lose", (), 1, 0.5), fault))
+    schedule = Schedule((Fault(0, "lose", (), 1, 0.5), fault))
     with pytest.raises(ScheduleError) as caught:
         schedule.check(RULES["raft"], ["1", "2", "1>2"], end_s=5)
     assert caught.value.line == 2
@@ -85,7 +86,7 @@ def test_unsupported_fault_is_rejected_with_its_line_number(fault: Fault, messag
 def test_generated_schedule_replays_the_same_run_from_json_lines() -> None:
     for name in ("raft-3", "raft-5", "raft-storage", "raft-membership", "raft-bench"):
         run = find_scenario(name).run(3)
-        parsed = FaultSchedule.from_json_lines(run.schedule.to_json_lines())
+        parsed = parse_schedule(run.schedule.to_json_lines())
         assert find_scenario(name).run(3, schedule=parsed) == run
 
 

@@ -4,8 +4,10 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign import Finding
-from kube_actors.selftest import Fault, FaultSchedule, Mutant, Run, shrink_schedule
+from kube_actors.faults import Schedule
+from kube_actors.selftest import Mutant, Run, shrink_schedule
 from kube_actors.selftest.raft.mutants import MUTANTS
+from kube_actors.simulation import Fault
 from tests.selftest.killing_seeds import RAFT
 
 # Bug: how many faults may be left of its schedule.
@@ -52,17 +54,17 @@ def fake_run(verbs: set[str]) -> Run:
     return Run("s", 1, (Finding("s", 1, "p", "", 0, 0.0),) if verbs else (), 0, 0.0, "", NOTHING)
 
 
-NOTHING = FaultSchedule()
+NOTHING = Schedule()
 
 
 def test_shrinking_keeps_required_faults_and_reduces_their_duration_and_targets() -> None:
     faults = [Fault(float(i), f"v{i}", ("a", "b"), i + 8.0) for i in range(20)]
 
-    def repeat(schedule: FaultSchedule) -> Run:
+    def repeat(schedule: Schedule) -> Run:
         needed = {"v3", "v11"} <= {fault.verb for fault in schedule.faults}
         return fake_run({"found"} if needed else set())
 
-    run = evolve(fake_run({"found"}), schedule=FaultSchedule.of(faults))
+    run = evolve(fake_run({"found"}), schedule=Schedule(faults))
     shrunk = shrink_schedule(run, repeat)
     assert [(fault.verb, fault.targets) for fault in shrunk.after.faults] == [
         ("v3", ("a",)),
@@ -73,7 +75,7 @@ def test_shrinking_keeps_required_faults_and_reduces_their_duration_and_targets(
 
 
 def test_shrinking_stops_at_the_run_limit_or_deadline() -> None:
-    faults = FaultSchedule.of(Fault(float(i), f"v{i}") for i in range(50))
+    faults = Schedule(Fault(float(i), f"v{i}") for i in range(50))
     run = evolve(fake_run({"found"}), schedule=faults)
     assert shrink_schedule(run, lambda schedule: fake_run(set()), runs_max=7).runs == 7
     assert (

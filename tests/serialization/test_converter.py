@@ -12,8 +12,11 @@ from attrs.validators import ge
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.selftest.schedule import Fault, FaultSchedule, ScheduleError
+from kube_actors.faults import Schedule
+from kube_actors.selftest import parse_schedule
+from kube_actors.selftest.schedule import ScheduleError
 from kube_actors.serialization import Malformed, StrictConverter, parse_json
+from kube_actors.simulation import Fault
 from kube_actors.store.disk import CorruptLog, Identity, IdentityFile
 
 
@@ -132,14 +135,14 @@ faults = st.builds(
 
 @given(st.lists(faults, max_size=3))
 def test_a_schedule_is_read_as_it_was_written(found: list[Fault]) -> None:
-    schedule = FaultSchedule.of(found)
-    assert FaultSchedule.from_json_lines(schedule.to_json_lines()) == schedule
+    schedule = Schedule(found)
+    assert parse_schedule(schedule.to_json_lines()) == schedule
 
 
 @given(JSON.map(json.dumps) | st.text())
 def test_any_text_is_a_schedule_or_refused(text: str) -> None:
     with suppress(ScheduleError):
-        FaultSchedule.from_json_lines(text)
+        parse_schedule(text)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ from attrs import evolve
 from kube_actors.api import StatusError
 from kube_actors.campaign import Finding
 from kube_actors.client import Client
-from kube_actors.selftest import FaultSchedule, Run
+from kube_actors.faults import Schedule
+from kube_actors.selftest import Run
 from kube_actors.selftest.cluster import INVARIANTS, Change
 from kube_actors.testing import World, WorldBroken, WorldSettings
 from kube_actors.testing.operator_search import OperatorSearch
@@ -60,7 +61,7 @@ def test_a_broken_promise_of_the_cluster_says_that_it_is_not_the_operators(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     finding = Finding("world", 1, "damage-refused", "store/1 serves", 9, 1.0)
-    run = Run("world", 1, (finding,), 9, 1.0, "", FaultSchedule())
+    run = Run("world", 1, (finding,), 9, 1.0, "", Schedule())
     monkeypatch.setattr(World, "_live", lambda *_: run)
     with pytest.raises(WorldBroken) as broken:
         World(QUICK).run(nothing)

@@ -6,12 +6,13 @@ import click
 
 from kube_actors import selftest
 from kube_actors.cli.output import echo
+from kube_actors.faults import Schedule
 
 
 def run_seed(
     scenario: "selftest.Scenario",
     seed: int,
-    schedule: "selftest.FaultSchedule | None",
+    schedule: Schedule | None,
     path: Path | None,
     recording: "selftest.Recording | None",
 ) -> "selftest.Run":
@@ -25,7 +26,7 @@ def run_seed(
         return selftest.failures_as_findings(
             scenario.name,
             seed,
-            schedule or selftest.FaultSchedule(),
+            schedule or Schedule(),
             lambda: scenario.run(seed, schedule=schedule, recording=recording),
         )
     except selftest.ScheduleError as error:

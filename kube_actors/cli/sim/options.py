@@ -16,6 +16,7 @@ from click.core import ParameterSource
 from kube_actors import selftest
 from kube_actors.cli.output import echo
 from kube_actors.cli.protocol import PROTOCOL_HELP
+from kube_actors.faults import Schedule
 
 FOUND_EXIT = 1
 
@@ -119,9 +120,7 @@ def find_variant(
     return find_variants(names, faults, mutant or "", protocol)[0]
 
 
-def read_schedule(
-    path: Path | None, scenario: "selftest.Scenario"
-) -> "selftest.FaultSchedule | None":
+def read_schedule(path: Path | None, scenario: "selftest.Scenario") -> Schedule | None:
     """Read the fault schedule for a simulation from a file; return None if ``path`` is None.
 
     Raises UsageError, naming the invalid line or fault.
@@ -131,7 +130,7 @@ def read_schedule(
     from kube_actors.serialization import InputError, read_bytes
 
     try:
-        schedule = selftest.FaultSchedule.from_json_lines(read_bytes(path))
+        schedule = selftest.parse_schedule(read_bytes(path))
     except selftest.ScheduleError as error:
         raise click.UsageError(f"{path}, {error}") from None
     except InputError as error:
@@ -141,7 +140,7 @@ def read_schedule(
             f"{path}: the scenario {scenario.name} takes no catalogue faults; "
             "`sim replay SEED --faults` prints a schedule in its own verbs"
         )
-    if not schedule.faults:
+    if not schedule.all_entries:
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.
         echo(f"warning: {path} has no faults, so none are injected", err=True)
     return schedule

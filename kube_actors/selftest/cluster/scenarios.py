@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Recording
 from kube_actors.cluster import ClusterConfig
 from kube_actors.cluster.protocol import choose_protocol
+from kube_actors.faults import Schedule
 from kube_actors.selftest.cluster.faults import SUPPORTED, Shape, draw_schedule
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.workloads import (
@@ -28,7 +29,6 @@ from kube_actors.selftest.cluster.workloads import (
 )
 from kube_actors.selftest.harness import NETWORK_PATTERNS
 from kube_actors.selftest.scenario import Run, register
-from kube_actors.selftest.schedule import FaultSchedule
 
 
 @frozen
@@ -47,7 +47,7 @@ class ClusterScenario:
         protocol, _ = choose_protocol(source, ClusterConfig(self.plan.shape.masters))
         return evolve(self, plan=evolve(self.plan, protocol=protocol))
 
-    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+    def schedules(self, seed: int) -> Iterator[Schedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
         random = Random(f"{seed}/others")
         while True:
@@ -58,7 +58,7 @@ class ClusterScenario:
         self,
         seed: int,
         *,
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed; an exception inside it becomes a finding.

@@ -21,7 +21,7 @@ from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.cluster.protocol import STORE_INVARIANTS
 from kube_actors.consensus import Node, Protocol
-from kube_actors.faults import Evidence
+from kube_actors.faults import Evidence, Schedule
 from kube_actors.node import DEFAULT_CAPACITY, Script, Stage
 from kube_actors.selftest.cluster.checkers import (
     LeaseExclusive,
@@ -54,7 +54,7 @@ from kube_actors.selftest.cluster.read_only import probe
 from kube_actors.selftest.cluster.small_limits import small_limits
 from kube_actors.selftest.cluster.workload import PODS_MAX, Workload
 from kube_actors.selftest.harness import ActorSimulation, SimulatedDisk
-from kube_actors.selftest.schedule import FaultSchedule, check_fault, verb_rules
+from kube_actors.selftest.schedule import check_fault, check_schedule, entries_of
 from kube_actors.simulation import determinism
 
 EPOCH_S = 1_767_225_600.0
@@ -99,7 +99,7 @@ class ForkPoint:
 
     at_step: int
     then: Part | None
-    schedule: FaultSchedule | None
+    schedule: Schedule | None
 
 
 class ClusterSimulation(ActorSimulation, ClusterRun[None]):
@@ -113,7 +113,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         seed: int,
         *,
         backend: str = "asyncio",
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         plan: Plan | None = None,
         recording: Recording | None = None,
         until: tuple[str, ...] = (),
@@ -127,8 +127,8 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         schedule = draw_schedule(seed, shape) if schedule is None else schedule
         names = (*shape.targets, "client")
         check = partial(check_fault, "the cluster simulation", SUPPORTED, names, roles=True)
-        rules = verb_rules(schedule, "cluster")
-        schedule.check(rules, shape.targets, end_s=shape.faults_s, catalogue=check)
+        check_schedule(schedule, check, shape.faults_s)
+        self._entries = entries_of(schedule, "cluster", shape)
         ClusterRun.__init__(self, seed, backend=backend)
         ActorSimulation.__init__(
             self,
@@ -193,7 +193,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         self.registers.check(self.violations)
 
     def fork(
-        self, at_step: int, then: Part | None = None, *, schedule: FaultSchedule | None = None
+        self, at_step: int, then: Part | None = None, *, schedule: Schedule | None = None
     ) -> "ClusterSimulation":
         """Return a simulation that repeats this one up to envelope ``at_step``, then diverges.
 
@@ -265,7 +265,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             )
         self.clocks.follow(self.cluster)
         self._injector = self.injector = ClusterInjector(
-            self.cluster, self.network, self._disks, self.schedule, self.plan.shape.faults_s
+            self.cluster, self.network, self._disks, self._entries, self.plan.shape.faults_s
         )
         self.tasks.start_soon(self._check_periodically)
         self.tasks.start_soon(self._await_fork, self.injector)
@@ -377,7 +377,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         await fork_reached.wait()
         assert fork_point is not None
         if fork_point.schedule is not None:
-            injector.replace(fork_point.schedule)
+            injector.replace(entries_of(fork_point.schedule, "cluster", self.plan.shape))
         if fork_point.then is not None:
             await fork_point.then(self)
 

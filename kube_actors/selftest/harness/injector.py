@@ -3,16 +3,15 @@
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from random import Random
-from typing import ClassVar, Final
+from typing import Final
 
 import anyio
 from attrs import define
 
 from kube_actors import faults
-from kube_actors.faults import Evidence
+from kube_actors.faults import Entry, Evidence
 from kube_actors.selftest.harness.disk import SimulatedDisk
 from kube_actors.selftest.harness.network_log import LoggedNetwork
-from kube_actors.selftest.schedule import CatalogueFault, Fault, FaultSchedule, catalogue_faults
 
 POWER_OFF_S: Final = 0.05
 """Seconds after a kill by which a member has stopped writing to its disk."""
@@ -25,7 +24,7 @@ DAMAGING: Final = (faults.BitRot, faults.DiskLoss, faults.MisdirectedWrite)
 class ActiveFault:
     """A scheduled fault that is in effect, as a ``kube_actors.faults`` fault with its targets."""
 
-    scheduled: Fault
+    scheduled: Entry
     fault: faults.Fault
     groups: tuple[tuple[str, ...], ...] = ()
     peers: tuple[str, ...] = ()
@@ -47,9 +46,7 @@ class ScheduleInjector(ABC):
         evidence: The faults that were injected, and their targets.
     """
 
-    simulation: ClassVar[str]
-
-    def __init__(self, network: LoggedNetwork, schedule: FaultSchedule, end_s: float) -> None:
+    def __init__(self, network: LoggedNetwork, schedule: Iterable[Entry], end_s: float) -> None:
         self.active: list[ActiveFault] = []
         self.withheld: list[str] = []
         self.evidence = Evidence()
@@ -64,7 +61,7 @@ class ScheduleInjector(ABC):
     async def run(self) -> None:
         """Inject and heal every fault at its time; return after the last."""
         self._began_s = anyio.current_time()
-        self._plan(catalogue_faults(self._schedule, self.simulation))
+        self._plan(self._schedule)
         while self._steps:
             at_s, is_start, active = self._steps[0]
             if await self._wait_until(self._began_s + at_s):
@@ -74,7 +71,7 @@ class ScheduleInjector(ABC):
                 else:
                     await self._end(active)
 
-    def replace(self, schedule: FaultSchedule) -> None:
+    def replace(self, schedule: Iterable[Entry]) -> None:
         """Replace the faults that have not begun by the future ones of ``schedule``."""
         now_s = anyio.current_time() - self._began_s
         self._steps = [
@@ -82,8 +79,7 @@ class ScheduleInjector(ABC):
             for at_s, is_start, active in self._steps
             if active in self.active
         ]
-        scheduled = catalogue_faults(schedule, self.simulation)
-        self._plan(fault for fault in scheduled if fault.at_s > now_s)
+        self._plan(entry for entry in schedule if entry.at_s > now_s)
         self._changed.set()
         self._changed = anyio.Event()
 
@@ -113,7 +109,7 @@ class ScheduleInjector(ABC):
             await changed.wait()
         return not changed.is_set()
 
-    def _plan(self, scheduled: Iterable[CatalogueFault]) -> None:
+    def _plan(self, scheduled: Iterable[Entry]) -> None:
         for planned in scheduled:
             active = ActiveFault(planned, planned.fault)
             self._steps.append((planned.at_s, True, active))
@@ -121,8 +117,8 @@ class ScheduleInjector(ABC):
                 self._steps.append((self._until_s(planned), False, active))
         self._steps.sort(key=lambda step: step[0])
 
-    def _until_s(self, scheduled: Fault) -> float:
-        return self._end_s if scheduled.until_s is None else scheduled.until_s
+    def _until_s(self, scheduled: Entry) -> float:
+        return self._end_s if scheduled.until_s is None else min(scheduled.until_s, self._end_s)
 
     async def _begin(self, active: ActiveFault) -> None:
         """Inject a fault and record it, or add it to ``withheld`` if it cannot be injected.
@@ -155,7 +151,7 @@ class ScheduleInjector(ABC):
             names = (*active.targets, *active.peers)
             lanes = tuple(dict.fromkeys(lane for name in names for lane in self._lanes(name)))
             label = str(active.fault).partition(" ")[2]
-            network.recording.window(lanes or ("faults",), now_s, end_s, scheduled.verb, label)
+            network.recording.window(lanes or ("faults",), now_s, end_s, active.fault.name, label)
 
     async def _end(self, active: ActiveFault) -> None:
         if active in self.active:

@@ -10,14 +10,13 @@ import anyio
 from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording, describe_exception
-from kube_actors.faults import Evidence
+from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
 from kube_actors.selftest.harness.crashes import unexpected_crash
 from kube_actors.selftest.harness.injector import ScheduleInjector
 from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.selftest.scenario import Run, failures_as_findings
-from kube_actors.selftest.schedule import FaultSchedule
 from kube_actors.simulation import determinism
 
 
@@ -34,7 +33,7 @@ class ActorSimulation(ABC):
     def __init__(
         self,
         seed: int,
-        schedule: FaultSchedule,
+        schedule: Schedule,
         invariants: Mapping[str, str],
         points: CoveragePoints,
         *,
@@ -127,7 +126,11 @@ class ActorSimulation(ABC):
         return self.network.steps, self.simulated_s
 
     def _active_faults(self) -> list[str]:
-        return [str(active.scheduled) for active in self._injector.active] if self._injector else []
+        return (
+            [active.scheduled.describe() for active in self._injector.active]
+            if self._injector
+            else []
+        )
 
     def _on_violation(self, violation: Violation) -> None:
         """Add a violation to the recording, and end the run if its invariant is in ``until``."""

@@ -6,13 +6,13 @@
 from collections.abc import Callable, Iterator
 from functools import partial
 from hashlib import sha256
-from itertools import permutations
 from random import Random
 from typing import ClassVar, Final
 
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Finding, Recording, describe_exception
+from kube_actors.faults import Entry, Schedule
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.raft import QuorumSystem
 from kube_actors.selftest.raft.checkers import INVARIANTS
@@ -57,9 +57,9 @@ from kube_actors.selftest.raft.swarm import (
     draw_sequences,
 )
 from kube_actors.selftest.scenario import Run, register
-from kube_actors.selftest.schedule import CatalogueFault, Fault, FaultSchedule, verb_rules
+from kube_actors.selftest.schedule import check_schedule
 
-DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
+DrawSchedule = Callable[[Random, SwarmConfig], Schedule]
 
 
 @frozen
@@ -77,13 +77,13 @@ class RaftScenario:
     member_type: type[SimulatedMember] | None = None
     catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
 
-    def prepare(self, seed: int) -> tuple[SwarmConfig, FaultSchedule]:
+    def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
         """Generate the configuration and the faults of a seed."""
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
         return swarm, self.draw_faults(random, swarm).until(swarm.faults_s)
 
-    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+    def schedules(self, seed: int) -> Iterator[Schedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
         swarm, first_schedule = self.prepare(seed)
         yield first_schedule
@@ -95,13 +95,13 @@ class RaftScenario:
         self,
         seed: int,
         *,
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed. Raises ScheduleError if the schedule given is impossible."""
         swarm, run_schedule = self.prepare(seed)
         if schedule is not None:
-            _validate(schedule, swarm)
+            check_schedule(schedule, partial(check_fault, swarm), swarm.faults_s)
             run_schedule = schedule
         recorder = Recorder(recording) if recording is not None else None
         simulation = RaftSimulation(
@@ -121,7 +121,7 @@ class RaftScenario:
         if violation is not None:
             step = group.events
             now_s = group.now_s
-            active = tuple(str(CatalogueFault.of(fault.entry)) for fault in group.active)
+            active = tuple(fault.entry.describe() for fault in group.active)
             violation = evolve(violation, step=step, time_s=now_s, faults=active)
             findings.append(Finding.of(self.name, seed, violation))
             if recording is not None:
@@ -143,61 +143,51 @@ class RaftScenario:
         )
 
 
-def _validate(schedule: FaultSchedule, swarm: SwarmConfig) -> None:
-    """Raise ScheduleError if the group cannot have one of the faults."""
-    links = (f"{source}>{target}" for source, target in permutations(swarm.every_id, 2))
-    rules = verb_rules(schedule, "raft")
-    targets = [*map(str, swarm.every_id), *links]
-    schedule.check(rules, targets, end_s=swarm.faults_s, catalogue=partial(check_fault, swarm))
-
-
 def _swarm_faults(*patterns: str, share: float = 0.35, count_max: int = 4) -> DrawSchedule:
-    def generate(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+    def generate(random: Random, swarm: SwarmConfig) -> Schedule:
         return draw_schedule(random, swarm, patterns, share=share, most=count_max)
 
     return generate
 
 
-def _bench_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _bench_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Three partitions; in half of the runs, torn disks too."""
     faults = [requests(swarm)]
     for index in range(3):
         at_s = round(0.1 + 0.35 * index + random.uniform(0, 0.1), 3)
         partition = draw_fault(random, swarm, "partition")
-        faults.append(
-            evolve(partition, at_s=at_s, until_s=round(at_s + random.uniform(0.1, 0.3), 3))
-        )
+        faults.append(Entry.at(at_s, partition.fault, round(at_s + random.uniform(0.1, 0.3), 3)))
     if random.random() < 0.5:
         faults += [draw_fault(random, swarm, "torn") for _ in range(2)]
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
-def _membership_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _membership_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Request very many changes, since most are rejected, and lose a few disks."""
     draw_background = _swarm_faults(
         *PROCESS, *LEADERSHIP, "partition", "lose", "cut", share=0.5, count_max=6
     )
-    faults = [*draw_background(random, swarm).faults]
+    faults = [*draw_background(random, swarm).entries]
     for name in MEMBERSHIP:
         if random.random() < 0.6:
             count = random.randint(1, 2 if name == "lose-disk" else 30)
             faults += [draw_fault(random, swarm, name) for _ in range(count)]
     for _ in range(random.choice((0, 12, 30))):
         faults += unreplicated_change(random, swarm)
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
-def _elections_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _elections_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Start elections continually."""
     draw_background = _swarm_faults(
         "partition", "crash", "cut", "isolate-leader", share=0.7, count_max=12
     )
     count = random.choice((10, 40, 120))
     campaigns = [draw_fault(random, swarm, "campaign") for _ in range(count)]
-    return FaultSchedule.of([*draw_background(random, swarm).faults, *campaigns])
+    return Schedule([*draw_background(random, swarm).entries, *campaigns])
 
 
-def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _reads_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Draw one way for a leader to keep stale state; several would mask each other."""
     draw_background = _swarm_faults(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, count_max=3)
     sequences = (
@@ -210,33 +200,31 @@ def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
         (stale_timeout_now, 2),
         (timeout_now_in_lease, 2),
     )
-    faults: list[Fault] = [requests(swarm)]
+    faults = [requests(swarm)]
     if random.random() < 0.25:
-        faults = [*draw_background(random, swarm).faults]
+        faults = [*draw_background(random, swarm).entries]
     draw_sequence, repeats = random.choice(sequences)
     for _ in range(repeats):
         faults += draw_sequence(random, swarm)
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
-def _sequence_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _sequence_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Generate several fault sequences, which may overlap."""
     faults = [requests(swarm)]
     for _ in range(random.choice((1, 2, 4))):
         faults += random.choice(_SEQUENCES)(random, swarm)
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
-def only(
-    sequence: Callable[[Random, SwarmConfig], list[CatalogueFault]], times: int
-) -> DrawSchedule:
+def only(sequence: Callable[[Random, SwarmConfig], list[Entry]], times: int) -> DrawSchedule:
     """Return a generator that repeats one fault sequence, with no other faults."""
 
-    def generate(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+    def generate(random: Random, swarm: SwarmConfig) -> Schedule:
         faults = [requests(swarm)]
         for _ in range(times):
             faults += sequence(random, swarm)
-        return FaultSchedule.of(faults)
+        return Schedule(faults)
 
     return generate
 

@@ -9,7 +9,7 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from kube_actors.faults import Operations
+from kube_actors.faults import Operations, Schedule
 from kube_actors.selftest.raft.checkers import check_history, check_linearizable
 from kube_actors.selftest.raft.faults import RaftInjector
 from kube_actors.selftest.raft.group import SimulatedGroup
@@ -17,7 +17,7 @@ from kube_actors.selftest.raft.liveness import run_liveness
 from kube_actors.selftest.raft.member import SimulatedMember
 from kube_actors.selftest.raft.recorder import Recorder
 from kube_actors.selftest.raft.swarm import SwarmConfig
-from kube_actors.selftest.schedule import FaultSchedule, catalogue_faults
+from kube_actors.selftest.schedule import entries_of
 from kube_actors.simulation.protocol import TICK_S
 
 CHECKED_EVERY = 16  # seeds: the general checker costs as much as the run
@@ -45,7 +45,7 @@ class RaftSimulation:
         self,
         seed: int,
         swarm: SwarmConfig,
-        schedule: FaultSchedule,
+        schedule: Schedule,
         *,
         member_type: type[SimulatedMember] | None = None,
         recorder: Recorder | None = None,
@@ -53,7 +53,7 @@ class RaftSimulation:
         self.seed = seed
         self.swarm = swarm
         self.recorder = recorder
-        scheduled = catalogue_faults(schedule, "raft", swarm)
+        scheduled = entries_of(schedule, "raft", swarm)
         counts = (entry.fault.count for entry in scheduled if isinstance(entry.fault, Operations))
         self.group = SimulatedGroup(
             Random(seed),
@@ -62,7 +62,9 @@ class RaftSimulation:
             member_type=member_type or self.member_type,
             recorder=recorder,
         )
-        self.group.network.keeps_history = any(entry.verb == "redeliver" for entry in scheduled)
+        self.group.network.keeps_history = any(
+            entry.fault.name == "redeliver" for entry in scheduled
+        )
         self.injector = RaftInjector(self.group, scheduled, seed)
 
     def run(self) -> Outcome:

@@ -1,7 +1,7 @@
 """The swarm configuration of a Raft run: sizes, speeds and options, generated from the seed.
 
 It stays the same throughout a run and while a failure is shrunk. Faults are in the
-``FaultSchedule``.
+``Schedule``.
 """
 
 from collections.abc import Mapping

@@ -8,8 +8,9 @@ from typing import ClassVar, Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
+from kube_actors.faults import Schedule
 from kube_actors.selftest.scenario import Run, register
-from kube_actors.selftest.schedule import FaultSchedule, check_fault, verb_rules
+from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.selftest.store.faults import (
     CLIENTS,
     DISKS,
@@ -23,7 +24,7 @@ from kube_actors.selftest.store.faults import (
 from kube_actors.selftest.store.simulator import StoreSimulation
 from kube_actors.selftest.store.swarm import SwarmConfig, draw, draw_crowded, draw_membership
 
-DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
+DrawSchedule = Callable[[Random, SwarmConfig], Schedule]
 
 
 @frozen
@@ -37,13 +38,13 @@ class StoreScenario:
     backend: str = "asyncio"
     catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
 
-    def prepare(self, seed: int) -> tuple[SwarmConfig, FaultSchedule]:
+    def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
         """Generate the configuration and the faults of a seed."""
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
         return swarm, self.draw_faults(random, swarm)
 
-    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+    def schedules(self, seed: int) -> Iterator[Schedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
         swarm, first_schedule = self.prepare(seed)
         yield first_schedule
@@ -55,7 +56,7 @@ class StoreScenario:
         self,
         seed: int,
         *,
-        schedule: FaultSchedule | None = None,
+        schedule: Schedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed; an exception inside it becomes a finding. Raises ScheduleError."""
@@ -63,8 +64,7 @@ class StoreScenario:
         if schedule is not None:
             names = (*swarm.addresses, CLIENTS)
             check = partial(check_fault, "the store simulation", SUPPORTED, names)
-            rules = verb_rules(schedule, "store")
-            schedule.check(rules, swarm.addresses, end_s=swarm.faults_s, catalogue=check)
+            check_schedule(schedule, check, swarm.faults_s)
             run_schedule = schedule
         simulation = StoreSimulation(
             seed, swarm, run_schedule, backend=self.backend, recording=recording
@@ -75,7 +75,7 @@ class StoreScenario:
 def of(*patterns: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
     """Return a generator of schedules with these patterns."""
 
-    def generate(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+    def generate(random: Random, swarm: SwarmConfig) -> Schedule:
         return draw_schedule(random, swarm, patterns, share=share, turns=turns)
 
     return generate

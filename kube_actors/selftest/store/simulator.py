@@ -13,8 +13,9 @@ from anyio.abc import TaskGroup
 from kube_actors.actor import Actor, ActorError, ActorSystem, Supervisor
 from kube_actors.campaign import Recording, captured_logs, describe_exception
 from kube_actors.checkers.linearizability import CasRegister, Verdict, check, explain
+from kube_actors.faults import Schedule
 from kube_actors.selftest.harness import STORE_COVERAGE_POINTS, ActorSimulation, SimulatedDisk
-from kube_actors.selftest.schedule import FaultSchedule
+from kube_actors.selftest.schedule import entries_of
 from kube_actors.selftest.store.checkers import (
     SEGMENT_BYTES,
     LeaseChecker,
@@ -59,7 +60,7 @@ class StoreSimulation(ActorSimulation):
         self,
         seed: int,
         swarm: SwarmConfig,
-        schedule: FaultSchedule,
+        schedule: Schedule,
         *,
         backend: str = "asyncio",
         recording: Recording | None = None,
@@ -75,6 +76,7 @@ class StoreSimulation(ActorSimulation):
             until=INVARIANTS,
         )
         self.swarm = swarm
+        self._entries = entries_of(schedule, "store", swarm)
         self.segment_bytes = Random(f"{seed}/segments").choice(SEGMENT_BYTES)
         self.history = History(self.violations)
         self.responses = ResponseChecker(self.history, self.violations)
@@ -136,7 +138,7 @@ class StoreSimulation(ActorSimulation):
             self.operator = Operator(
                 actor, self.group, self.history, background, spares, self.requests.note_compaction
             )
-            self.injector = StoreInjector(self.group, self.network, self.operator, self.schedule)
+            self.injector = StoreInjector(self.group, self.network, self.operator, self._entries)
             self._injector = self.injector
             for slot_id in self.swarm.slots:
                 background.start_soon(self._observe, system, self.group.slots[slot_id])

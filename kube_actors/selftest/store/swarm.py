@@ -1,7 +1,7 @@
 """The swarm configuration of a store run: sizes, clients and limits, generated from the seed.
 
 Limits are small so that snapshots, compactions and full queues are frequent. Faults are in the
-``FaultSchedule``.
+``Schedule``.
 """
 
 from collections.abc import Mapping

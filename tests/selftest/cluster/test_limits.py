@@ -5,13 +5,14 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from kube_actors.faults import Schedule
 from kube_actors.invariants import Violations
-from kube_actors.selftest import Fault, FaultSchedule
 from kube_actors.selftest.cluster import INVARIANTS, Change
 from kube_actors.selftest.cluster.checkers import ServiceAddresses
 from kube_actors.selftest.cluster.checkers.limits import RecentValues, max_pods, requests
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.cluster.scenarios import GENERAL, ClusterScenario
+from kube_actors.simulation import Fault
 
 
 @pytest.mark.parametrize(
@@ -72,7 +73,7 @@ def test_duplicate_cluster_ip_is_a_violation_but_reuse_after_deletion_is_not() -
 @pytest.mark.system
 def test_run_lists_faults_skipped_to_preserve_a_quorum() -> None:
     plan = evolve(GENERAL, shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
-    schedule = FaultSchedule.of(
+    schedule = Schedule(
         [
             Fault(0.5, "disk-lost", ("store/1",), 2.5),
             Fault(1.0, "disk-rot", ("store/2",), 2.0),

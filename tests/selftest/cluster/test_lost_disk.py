@@ -6,12 +6,13 @@ its old ID (``damage-refused``).
 
 import pytest
 
+from kube_actors.faults import Schedule
 from kube_actors.selftest import find_mutants
 from kube_actors.selftest.cluster import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.faults import Shape
-from kube_actors.selftest.schedule import Fault, FaultSchedule
+from kube_actors.simulation import Fault
 
-LOST = FaultSchedule((Fault(0.147, "disk-lost", ("store/1",), 1.103),))
+LOST = Schedule((Fault(0.147, "disk-lost", ("store/1",), 1.103),))
 IDLE = Plan(shape=Shape(nodes=1, faults_s=2.0), users=0, registers=False, settle_s=5.0)
 
 

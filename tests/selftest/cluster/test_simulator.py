@@ -7,18 +7,21 @@ import pytest
 from attrs import evolve
 
 from kube_actors.campaign.recording import Recording
+from kube_actors.faults import Schedule
 from kube_actors.invariants import Violations
+from kube_actors.selftest import parse_schedule
 from kube_actors.selftest.cluster import INVARIANTS, ClusterSimulation, Plan
 from kube_actors.selftest.cluster import read_only as cluster_read_only
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.selftest.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.selftest.cluster.scenarios import FULL, GENERAL
 from kube_actors.selftest.scenario import find_scenario, load_scenarios
-from kube_actors.selftest.schedule import Fault, FaultSchedule, ScheduleError
+from kube_actors.selftest.schedule import ScheduleError
+from kube_actors.simulation import Fault
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
 SMALL = Plan(shape=Shape(nodes=3, faults_s=6.0))
-SHORT = FaultSchedule.of(
+SHORT = Schedule(
     [
         Fault(0.5, "kill", ("master/1",), 3.0),
         Fault(1.0, "drop", ("master/2", "master/3"), 2.0, 0.3),
@@ -96,7 +99,7 @@ def test_fork_matches_its_origin_until_the_fork_point_and_then_diverges() -> Non
         simulation.cluster.faults.crash("scheduler/3")
         calls.append("here")
 
-    forked = origin.fork(4000, crash_scheduler, schedule=FaultSchedule())
+    forked = origin.fork(4000, crash_scheduler, schedule=Schedule())
     forked.run()
     assert calls == ["here"]
     assert forked.digest_at_fork == origin.network.digests[3] == forked.network.digests[3]
@@ -125,7 +128,7 @@ def test_exception_in_a_workload_is_a_crash_violation() -> None:
     async def failing_part(simulation: ClusterSimulation) -> None:
         raise LookupError("a part of the test")
 
-    simulation = ClusterSimulation(1, schedule=FaultSchedule(), plan=Plan(parts=(failing_part,)))
+    simulation = ClusterSimulation(1, schedule=Schedule(), plan=Plan(parts=(failing_part,)))
     simulation.run()
     assert "LookupError: a part of the test" in violations_found(simulation)["crash"]
     assert "test_simulator.py" in violations_found(simulation)["crash"]
@@ -143,9 +146,9 @@ def test_exception_in_a_workload_is_a_crash_violation() -> None:
 )
 def test_invalid_schedule_is_rejected_before_the_run(fault: Fault, message: str) -> None:
     with pytest.raises(ScheduleError, match=message):
-        ClusterSimulation(1, schedule=FaultSchedule.of([fault]))
+        ClusterSimulation(1, schedule=Schedule([fault]))
     with pytest.raises(ScheduleError, match=message):
-        find_scenario("cluster").run(1, schedule=FaultSchedule.of([fault]))
+        find_scenario("cluster").run(1, schedule=Schedule([fault]))
 
 
 def test_an_unknown_backend_is_rejected() -> None:
@@ -167,13 +170,15 @@ def test_fault_generator_uses_every_pattern_and_respects_its_limits() -> None:
         for first, second in combinations(drifts, 2):
             assert first.fault.targets != second.fault.targets or first.until_s <= second.at_s
         ClusterSimulation(seed, schedule=schedule)  # It validates the schedule.
-        assert FaultSchedule.from_json_lines(schedule.to_json_lines()) == schedule
+        assert parse_schedule(schedule.to_json_lines()) == schedule
     assert set(seen) == {pattern.build(("a", "b"), 1).name for pattern in PATTERNS.values()}
 
 
 def test_rounding_does_not_extend_a_fault_past_the_fault_phase() -> None:
     schedules = (draw_schedule(seed, Shape(faults_s=20 / 3)) for seed in range(10))
-    assert max(fault.until_s or 0 for schedule in schedules for fault in schedule.faults) == 20 / 3
+    assert max(fault.until_s or 0 for schedule in schedules for fault in schedule.entries) == round(
+        20 / 3, 8
+    )
 
 
 def test_scenarios_and_invariants_have_descriptions() -> None:

@@ -8,7 +8,8 @@ from collections import Counter
 import pytest
 from attrs import evolve
 
-from kube_actors.selftest import FaultSchedule, find_scenario, load_scenarios
+from kube_actors.faults import Schedule
+from kube_actors.selftest import find_scenario, load_scenarios, parse_schedule
 from kube_actors.selftest.coverage import Coverage
 from kube_actors.selftest.raft import RaftScenario, RaftSimulation, SwarmConfig
 from kube_actors.selftest.raft.checkers import INVARIANTS
@@ -86,7 +87,7 @@ def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
 
 def test_run_without_faults_elects_once_and_answers_everything() -> None:
     swarm = SwarmConfig(members=5, operations=200)
-    outcome = RaftSimulation(1, swarm, FaultSchedule()).run()
+    outcome = RaftSimulation(1, swarm, Schedule()).run()
     assert outcome.terms == 1
     assert outcome.answered == 200 + 1 + 5  # and the fresh write, and a fresh read at each
     assert outcome.withheld == 0
@@ -110,7 +111,7 @@ def test_fault_budget_skips_corruption_of_a_majority_of_disks() -> None:
         f'{{"at_s": {2 + member / 10}, "verb": "crash", "targets": ["{member}"], "until_s": 2.5}}'
         for member in (1, 2, 3)
     ]
-    schedule = FaultSchedule.from_json_lines("\n".join(rot))
+    schedule = parse_schedule("\n".join(rot))
     assert scenario.run(1, schedule=schedule).findings == ()
     simulation = RaftSimulation(1, SwarmConfig(members=3, operations=50), schedule)
     assert simulation.run().withheld == 2

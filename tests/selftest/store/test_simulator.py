@@ -6,9 +6,11 @@ import pytest
 
 from kube_actors._compat.verbs import RULES
 from kube_actors.campaign import Recording
-from kube_actors.selftest import Fault, FaultSchedule, ScheduleError, find_scenario, load_scenarios
+from kube_actors.faults import Schedule
+from kube_actors.selftest import ScheduleError, find_scenario, load_scenarios
 from kube_actors.selftest.harness import STORE_COVERAGE_POINTS
 from kube_actors.selftest.store import INVARIANTS, StoreSimulation, SwarmConfig
+from kube_actors.simulation import Fault
 from kube_actors.store.state import Keyspace
 from tests.selftest.runs import assert_seeds_pass, shared_run
 
@@ -56,7 +58,7 @@ def test_recording_does_not_change_the_run(name: str) -> None:
 
 def test_schedule_with_an_unknown_target_is_rejected() -> None:
     with pytest.raises(ScheduleError, match="there is no 'store/9'"):
-        find_scenario("store").run(1, schedule=FaultSchedule((Fault(0.1, "crash", ("store/9",)),)))
+        find_scenario("store").run(1, schedule=Schedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
 @pytest.mark.parametrize("verb", RULES["store"])
@@ -71,7 +73,7 @@ def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
         min(0.3, rule.amount[1]),
     )
     swarm = SwarmConfig(spare=1, faults_s=1.5, holders=0)
-    simulation = StoreSimulation(1, swarm, FaultSchedule((fault,)))
+    simulation = StoreSimulation(1, swarm, Schedule((fault,)))
     simulation.run()
     assert simulation.violations.first == {}
     assert simulation.injector.withheld == []
@@ -80,7 +82,7 @@ def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
 
 def test_fault_budget_skips_the_loss_of_a_majority_of_disks() -> None:
     lost = [Fault(1.0 + slot / 10, "disk-lost", (f"store/{slot}",), 3.0) for slot in (1, 2, 3)]
-    simulation = StoreSimulation(1, SwarmConfig(faults_s=3.0), FaultSchedule.of(lost))
+    simulation = StoreSimulation(1, SwarmConfig(faults_s=3.0), Schedule(lost))
     simulation.run()
     assert simulation.violations.first == {}
     assert len(simulation.injector.withheld) == 2
@@ -92,7 +94,7 @@ def test_invariant_descriptions_are_sentences() -> None:
 
 def test_seed_selects_the_wal_segment_size() -> None:
     sizes = {
-        StoreSimulation(seed, SwarmConfig(), FaultSchedule(())).segment_bytes for seed in range(100)
+        StoreSimulation(seed, SwarmConfig(), Schedule(())).segment_bytes for seed in range(100)
     }
     assert sizes == {0, 4 << 10, 8 << 10, 32 << 10}
 

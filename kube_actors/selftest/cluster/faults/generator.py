@@ -9,9 +9,10 @@ from collections.abc import Collection, Iterable
 from random import Random
 from typing import Final
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from kube_actors import faults as kinds
+from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.harness import (
     DISK_PATTERNS,
     NETWORK_PATTERNS,
@@ -19,7 +20,6 @@ from kube_actors.selftest.harness import (
     PROCESS_PATTERNS,
     Pattern,
 )
-from kube_actors.selftest.schedule import CatalogueFault, FaultSchedule, at
 
 PATTERNS: Final = {
     **PROCESS_PATTERNS,
@@ -90,7 +90,7 @@ class Shape:
         return (*self.machines, *self.actors)
 
 
-def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
+def draw_schedule(seed: int, shape: Shape) -> Schedule:
     """Generate the schedule of a seed, from a random subset of the patterns."""
     random = Random(f"{seed}/weather")
     enabled_patterns = [name for name in shape.verbs if name != "dead" and random.random() < 0.35]
@@ -100,7 +100,7 @@ def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
     # Limit the number of concurrent faults, or the cluster never makes progress.
     gap_s = max(0.5, mean_duration_s / random.choice((0.5, 1.0, 2.0)))
     masters_only = random.random() < 0.5
-    faults: list[CatalogueFault] = []
+    faults: list[Entry] = []
     at_s = random.uniform(0, gap_s)
     while at_s < shape.faults_s:
         name = random.choice(enabled_patterns)
@@ -109,15 +109,15 @@ def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
         amount = _choose_amount(random, name)
         begin_s = round(at_s, 3)
         end_s = max(until_s, begin_s) if PATTERNS[name].lasting else None
-        faults.append(at(begin_s, PATTERNS[name].build(targets, amount), end_s))
+        faults.append(Entry.at(begin_s, PATTERNS[name].build(targets, amount), end_s))
         at_s += random.uniform(0, 2 * gap_s)
     faults.extend(_majority_losses(random, shape))
     if "dead" in shape.verbs:
         faults.extend(_permanent_faults(random, shape))
-    return FaultSchedule.of(one_drift_at_a_time(faults)).until(shape.faults_s)
+    return Schedule(one_drift_at_a_time(faults)).until(shape.faults_s)
 
 
-def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault]:
+def one_drift_at_a_time(faults: Iterable[Entry]) -> list[Entry]:
     """End each clock drift when the next drift of the same clock begins.
 
     The rates of overlapping drifts multiply, and could exceed what leases tolerate.
@@ -128,13 +128,13 @@ def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault
         drift = scheduled.fault
         if isinstance(drift, kinds.ClockDrift):
             earlier = latest_index.get(drift.targets)
-            if earlier is not None and trimmed[earlier].entry.end_s > scheduled.at_s:
-                trimmed[earlier] = evolve(trimmed[earlier], until_s=scheduled.at_s)
+            if earlier is not None and trimmed[earlier].end_s > scheduled.at_s:
+                trimmed[earlier] = trimmed[earlier].ending(scheduled.at_s)
             latest_index[drift.targets] = index
     return trimmed
 
 
-def _majority_losses(random: Random, shape: Shape) -> list[CatalogueFault]:
+def _majority_losses(random: Random, shape: Shape) -> list[Entry]:
     """Generate outages that each kill a bare majority of the masters and restart them together.
 
     The fault phase is divided into equal periods, with one outage in each.
@@ -147,11 +147,11 @@ def _majority_losses(random: Random, shape: Shape) -> list[CatalogueFault]:
         for number in random.sample(range(1, shape.masters + 1), shape.masters // 2 + 1):
             # Stagger the kills.
             begin_s = round(at_s + random.uniform(0, 1), 3)
-            faults.append(at(begin_s, kinds.Kill(f"master/{number}"), until_s))
+            faults.append(Entry.at(begin_s, kinds.Kill(f"master/{number}"), until_s))
     return faults
 
 
-def _permanent_faults(random: Random, shape: Shape) -> list[CatalogueFault]:
+def _permanent_faults(random: Random, shape: Shape) -> list[Entry]:
     """Generate the permanent faults, which affect a minority of the masters and of the nodes."""
     machines = []
     if random.random() < 0.3:
@@ -160,7 +160,8 @@ def _permanent_faults(random: Random, shape: Shape) -> list[CatalogueFault]:
     if shape.nodes > 2 and random.random() < 0.3:
         machines.append(f"node/node-{random.randint(1, shape.nodes)}")
     return [
-        at(round(random.uniform(0, shape.faults_s), 3), kinds.Destroy(name)) for name in machines
+        Entry.at(round(random.uniform(0, shape.faults_s), 3), kinds.Destroy(name))
+        for name in machines
     ]
 
 

@@ -12,6 +12,7 @@ from typing import Final
 from kube_actors import faults
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle, machine_of
+from kube_actors.faults import Entry
 from kube_actors.selftest.harness import (
     DAMAGING,
     ActiveFault,
@@ -21,7 +22,6 @@ from kube_actors.selftest.harness import (
     damage_disk,
     lane_of,
 )
-from kube_actors.selftest.schedule import FaultSchedule
 
 SUPPORTED: Final = tuple(
     name
@@ -52,14 +52,12 @@ _STOPPING: Final = (
 class ClusterInjector(ScheduleInjector):
     """Injects one schedule into one cluster, within the fault budget."""
 
-    simulation = "cluster"
-
     def __init__(
         self,
         cluster: Cluster,
         network: LoggedNetwork,
         disks: Mapping[int, SimulatedDisk],
-        schedule: FaultSchedule,
+        schedule: Iterable[Entry],
         end_s: float,
     ) -> None:
         super().__init__(network, schedule, end_s)
@@ -103,14 +101,13 @@ class ClusterInjector(ScheduleInjector):
         Isolate a partition that also cuts off the clients.
         """
         fault = active.fault
-        scheduled = active.scheduled
         self._check_protocol(fault)
         if isinstance(fault, DAMAGING):
             await self._damage(active, fault)
             return
         if isinstance(fault, faults.Destroy):
-            # Only a schedule of an earlier release has these targets, which may be actors.
-            names = scheduled.targets or self._select(fault, self._faults.machines)
+            is_old_verb = hasattr(fault, "names_actors")
+            names = fault.targets if is_old_verb else self._select(fault, self._faults.machines)
             self._check_fault_budget([name for name in names if name.startswith("master/")])
             fault = faults.Kill(names)
         elif isinstance(fault, faults.ClockReset):

@@ -12,9 +12,9 @@ from typing import Final
 from attrs import evolve, frozen
 
 from kube_actors import faults as kinds
+from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.raft.faults.targets import LEADER, stores
 from kube_actors.selftest.raft.swarm import SwarmConfig
-from kube_actors.selftest.schedule import CatalogueFault, FaultSchedule, at
 
 MEMBER: Final = "member"
 SIDE: Final = "side"
@@ -156,9 +156,9 @@ PATTERNS: Final[Mapping[str, Pattern]] = {
 }
 
 
-def requests(swarm: SwarmConfig) -> CatalogueFault:
+def requests(swarm: SwarmConfig) -> Entry:
     """Return the entry that states the number of client requests."""
-    return at(0.0, kinds.Operations(swarm.operations))
+    return Entry.at(0.0, kinds.Operations(swarm.operations))
 
 
 def draw_schedule(
@@ -168,7 +168,7 @@ def draw_schedule(
     *,
     share: float = 0.35,
     most: int = 4,
-) -> FaultSchedule:
+) -> Schedule:
     """Generate a run's faults from a random subset of ``patterns``."""
     faults = [requests(swarm)]
     for name in patterns:
@@ -176,17 +176,17 @@ def draw_schedule(
             count = random.randint(1, most)
             faults += filter(None, [_try_draw_fault(random, swarm, name) for _ in range(count)])
     faults += _permanent_faults(random, swarm)
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
-def draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault:
+def draw_fault(random: Random, swarm: SwarmConfig, name: str) -> Entry:
     """Draw one fault of a pattern, for a group that has several members."""
     fault = _try_draw_fault(random, swarm, name)
     assert fault is not None
     return fault
 
 
-def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | None:
+def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> Entry | None:
     """Draw a fault of pattern ``name``; return None if the group has no link for it."""
     pattern = PATTERNS[name]
     at_s = round(random.uniform(0.05, swarm.faults_s * 0.95), 3)
@@ -195,34 +195,34 @@ def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueF
         until_s = round(min(at_s + random.uniform(*pattern.duration_s), swarm.faults_s), 3)
     members = _TARGETS[pattern.at](random, swarm)
     fault = pattern.fault(members, random.choice(pattern.amounts), swarm)
-    return at(at_s, fault, until_s) if fault else None
+    return Entry.at(at_s, fault, until_s) if fault else None
 
 
-def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """Draw the faults that are never healed: a dead minority, a cut link, or added latency."""
     at_s = swarm.faults_s
-    faults: list[CatalogueFault] = []
+    faults: list[Entry] = []
     if not swarm.quorum.is_majority:
         return faults  # Other quorums may need the members of any minority.
     if swarm.members > 2 and random.random() < 0.3:
-        faults.append(at(at_s, kinds.Destroy(LEADER)))
+        faults.append(Entry.at(at_s, kinds.Destroy(LEADER)))
     elif swarm.members > 2 and random.random() < 0.5:
         count = random.randint(1, (swarm.members - 1) // 2)
         dead = random.sample(swarm.ids, count)
-        faults += [at(at_s, kinds.Destroy(stores(member))) for member in dead]
+        faults += [Entry.at(at_s, kinds.Destroy(stores(member))) for member in dead]
         if random.random() < 0.3:
             # A transfer to the dead member must not block the leader forever.
             before_s = round(at_s - 0.2, 3)
-            faults.append(at(before_s, kinds.Kill(stores(dead[0])), at_s))
+            faults.append(Entry.at(before_s, kinds.Kill(stores(dead[0])), at_s))
             faults.append(
-                at(
+                Entry.at(
                     round(at_s - random.uniform(0.01, 0.1), 3),
                     kinds.TransferLeader(stores(dead[0])),
                 )
             )
     elif swarm.members > 2 and swarm.quiet and random.random() < 0.3:
         source, target = map(stores, _choose_link(random, swarm))
-        faults.append(at(at_s, kinds.ResidualCut(source, peers=target, direction="out")))
+        faults.append(Entry.at(at_s, kinds.ResidualCut(source, peers=target, direction="out")))
     # One entry at a time over a slow network is correct, but exceeds the liveness timeout.
     options = swarm.options
     pipelined = (
@@ -230,10 +230,12 @@ def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[CatalogueFault
         and options.get("inflight_bytes_max", 1 << 20) > 1000
     )
     if random.random() < 0.15 and pipelined:
-        faults.append(at(at_s, kinds.ResidualLatency(random.choice((0.02, 0.03)))))
+        faults.append(Entry.at(at_s, kinds.ResidualLatency(random.choice((0.02, 0.03)))))
     elif swarm.members > 1 and random.random() < 0.3:
         source, target = map(stores, _choose_link(random, swarm))
-        faults.append(at(at_s, kinds.ResidualDelay(source, 0.01, peers=target, direction="out")))
+        faults.append(
+            Entry.at(at_s, kinds.ResidualDelay(source, 0.01, peers=target, direction="out"))
+        )
     return faults
 
 

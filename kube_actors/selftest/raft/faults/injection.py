@@ -9,9 +9,9 @@ from random import Random
 from typing import Final
 
 from kube_actors import faults
+from kube_actors.faults import Entry
 from kube_actors.selftest.raft.faults.targets import select_members
 from kube_actors.selftest.raft.group import SimulatedGroup, uniform_latency
-from kube_actors.selftest.schedule import CatalogueFault
 from kube_actors.simulation.protocol import (
     MEMBERSHIP,
     RESIDUAL,
@@ -27,17 +27,14 @@ _DAMAGING: Final = ("corrupt-log", "corrupt-write", "misdirected-write")
 class RaftInjector(Injector):
     """Injects a schedule into a Raft group, and heals the group for the liveness check."""
 
-    def __init__(
-        self, group: SimulatedGroup, schedule: Sequence[CatalogueFault], seed: int
-    ) -> None:
+    def __init__(self, group: SimulatedGroup, schedule: Sequence[Entry], seed: int) -> None:
         super().__init__(group, "store")
         self.group = group
         self._random = Random(f"{seed}/selectors")
         self._names = {f"store/{number}": number for number in group.hosts}
         self._permanent: list[faults.Entry] = []
-        for scheduled in schedule:
-            fault = scheduled.fault
-            entry = scheduled.entry
+        for entry in schedule:
+            fault = entry.fault
             is_at_end = entry.at_s >= group.swarm.faults_s
             if fault.name in RESIDUAL or (isinstance(fault, faults.Destroy) and is_at_end):
                 self._permanent.append(entry)

@@ -7,10 +7,10 @@ a sequence expects to lead may not be the leader.
 from random import Random
 
 from kube_actors import faults as kinds
+from kube_actors.faults import Entry
 from kube_actors.selftest.raft.faults.generator import ISOLATE_LEADER
 from kube_actors.selftest.raft.faults.targets import stores
 from kube_actors.selftest.raft.swarm import TICK_US, SwarmConfig
-from kube_actors.selftest.schedule import CatalogueFault, at
 
 
 def _cut(source: int, target: int) -> kinds.Partition:
@@ -21,7 +21,7 @@ def _hold(source: int, target: int) -> kinds.Hold:
     return kinds.Hold(stores(source), peers=stores(target), direction="out")
 
 
-def joint_partition(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def joint_partition(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """Replace all voters but the leader, and isolate the outgoing ones before they learn of it.
 
     The outgoing voters are still needed in the joint configuration: without them there must be no
@@ -33,23 +33,25 @@ def joint_partition(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     incoming = swarm.every_id[swarm.members :]
     at_s = round(random.uniform(0.2, swarm.faults_s - 1.1), 3)
     add_learners = [
-        at(round(at_s + 0.02 + 0.04 * index, 3), kinds.AddMember(stores(member), learner=True))
+        Entry.at(
+            round(at_s + 0.02 + 0.04 * index, 3), kinds.AddMember(stores(member), learner=True)
+        )
         for index, member in enumerate(incoming)
     ]
     joint_s = round(at_s + random.uniform(0.2, 0.3), 3)
     cut_s = round(joint_s + random.choice((-0.001, 0.0, 0.001, 0.004)), 3)
     until_s = round(cut_s + random.uniform(0.4, 0.7), 3)
     changes = stores(*sorted([*outgoing, *incoming]))
-    partition = at(cut_s, kinds.Partition(stores(*sorted(outgoing))), until_s)
+    partition = Entry.at(cut_s, kinds.Partition(stores(*sorted(outgoing))), until_s)
     return [
-        at(at_s, kinds.TransferLeader(stores(leader))),
+        Entry.at(at_s, kinds.TransferLeader(stores(leader))),
         *add_learners,
-        at(joint_s, kinds.JointChange(changes, random.choice((1, 2)))),
+        Entry.at(joint_s, kinds.JointChange(changes, random.choice((1, 2)))),
         partition,
     ]
 
 
-def restart_voters(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def restart_voters(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """A leader is isolated, the others crash and restart at once, and one campaigns.
 
     This tests the leader's lease: each voter had just promised not to vote for another candidate,
@@ -62,34 +64,36 @@ def restart_voters(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     restart_s = round(crash_s + random.uniform(0.001, 0.01), 4)
     campaign_s = round(restart_s + random.uniform(0.001, 0.015), 4)
     return [
-        at(at_s, kinds.TransferLeader(stores(leader))),
-        at(round(at_s + 0.15, 3), ISOLATE_LEADER, round(at_s + 0.15 + 0.35, 3)),
-        *(at(crash_s, kinds.PowerLoss(stores(member), 1.0), restart_s) for member in others),
-        at(campaign_s, kinds.StartElection(stores(random.choice(others)))),
+        Entry.at(at_s, kinds.TransferLeader(stores(leader))),
+        Entry.at(round(at_s + 0.15, 3), ISOLATE_LEADER, round(at_s + 0.15 + 0.35, 3)),
+        *(Entry.at(crash_s, kinds.PowerLoss(stores(member), 1.0), restart_s) for member in others),
+        Entry.at(campaign_s, kinds.StartElection(stores(random.choice(others)))),
     ]
 
 
-def stale_timeout_now(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def stale_timeout_now(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """Delay a TimeoutNow until its leadership transfer is aborted and another member leads."""
     leader, transferee = random.sample(swarm.ids, 2)
     timeout_s = swarm.election_ticks * TICK_US / 1e6
     at_s = round(random.uniform(0.1, max(0.11, swarm.faults_s - 0.4 - 5 * timeout_s)), 3)
     held_s = round(at_s + 0.12, 3)
     transfers = [
-        at(round(held_s + 0.003 + 0.004 * attempt, 3), kinds.TransferLeader(stores(transferee)))
+        Entry.at(
+            round(held_s + 0.003 + 0.004 * attempt, 3), kinds.TransferLeader(stores(transferee))
+        )
         for attempt in range(3)
     ]
     isolate_s = round(held_s + random.choice((0.03, timeout_s * 1.2)), 3)
     heal_s = round(isolate_s + 2.5 * timeout_s, 3)
     return [
-        at(at_s, kinds.TransferLeader(stores(leader))),
-        at(held_s, _hold(leader, transferee), round(heal_s + 0.05, 3)),
+        Entry.at(at_s, kinds.TransferLeader(stores(leader))),
+        Entry.at(held_s, _hold(leader, transferee), round(heal_s + 0.05, 3)),
         *transfers,
-        at(isolate_s, ISOLATE_LEADER, heal_s),
+        Entry.at(isolate_s, ISOLATE_LEADER, heal_s),
     ]
 
 
-def timeout_now_in_lease(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def timeout_now_in_lease(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """Delay a TimeoutNow until its leadership transfer is aborted and the leader is cut off.
 
     The transferee wins a forced election, which breaks the old leader's lease.
@@ -104,17 +108,17 @@ def timeout_now_in_lease(random: Random, swarm: SwarmConfig) -> list[CatalogueFa
     links = [((other, leader), (leader, other)) for other in others if other != transferee]
     cut = [link for pair in links for link in pair] + [(transferee, leader)]
     return [
-        at(at_s, kinds.TransferLeader(stores(leader))),
-        at(held_s, _hold(leader, transferee), round(partition_s + 0.002, 3)),
+        Entry.at(at_s, kinds.TransferLeader(stores(leader))),
+        Entry.at(held_s, _hold(leader, transferee), round(partition_s + 0.002, 3)),
         *(
-            at(round(held_s + 0.001 * offset_ms, 3), kinds.TransferLeader(stores(transferee)))
+            Entry.at(round(held_s + 0.001 * offset_ms, 3), kinds.TransferLeader(stores(transferee)))
             for offset_ms in (1, 3, 5)
         ),
-        *(at(partition_s, _cut(*link), until_s) for link in cut),
+        *(Entry.at(partition_s, _cut(*link), until_s) for link in cut),
     ]
 
 
-def overwrite_unsynced(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def overwrite_unsynced(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """Replace a follower's log entries while its slow disk is still writing them.
 
     The leader is cut off from all members but that follower. The others elect a new leader, which
@@ -130,23 +134,27 @@ def overwrite_unsynced(random: Random, swarm: SwarmConfig) -> list[CatalogueFaul
     cuts = [((leader, other), (other, leader)) for other in others]
     transferees = random.sample(others, min(2, len(others)))
     return [
-        at(at_s, kinds.TransferLeader(stores(leader))),
-        at(round(partition_s - 0.005, 3), kinds.DiskSlow(stores(follower), disk_delay_s), until_s),
-        *(at(partition_s, _cut(*link), until_s) for pair in cuts for link in pair),
+        Entry.at(at_s, kinds.TransferLeader(stores(leader))),
+        Entry.at(
+            round(partition_s - 0.005, 3), kinds.DiskSlow(stores(follower), disk_delay_s), until_s
+        ),
+        *(Entry.at(partition_s, _cut(*link), until_s) for pair in cuts for link in pair),
         *(
-            at(round(transfer_s + 0.02 * attempt, 3), kinds.TransferLeader(stores(transferee)))
+            Entry.at(
+                round(transfer_s + 0.02 * attempt, 3), kinds.TransferLeader(stores(transferee))
+            )
             for attempt, transferee in enumerate(transferees)
         ),
     ]
 
 
-def isolated_disk_loss(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def isolated_disk_loss(random: Random, swarm: SwarmConfig) -> list[Entry]:
     """An isolated member loses its disk and is replaced."""
     victim = stores(random.choice(swarm.ids))
     at_s = round(random.uniform(0.1, swarm.faults_s - 1.0), 3)
     lost_s = round(at_s + random.uniform(0.02, 0.3), 3)
     heal_s = round(lost_s + random.uniform(0.05, 0.4), 3)
     return [
-        at(at_s, kinds.Partition(victim), heal_s),
-        at(lost_s, kinds.ReplaceMember(victim)),
+        Entry.at(at_s, kinds.Partition(victim), heal_s),
+        Entry.at(lost_s, kinds.ReplaceMember(victim)),
     ]

@@ -10,6 +10,7 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors import faults as kinds
+from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.raft.faults import (
     ISOLATE_LEADER,
     LEADER,
@@ -27,7 +28,6 @@ from kube_actors.selftest.raft.faults import (
 )
 from kube_actors.selftest.raft.scenarios import RaftScenario, only
 from kube_actors.selftest.raft.swarm import SwarmConfig, draw_reads
-from kube_actors.selftest.schedule import FaultSchedule, at
 
 
 def _same_timeouts(random: Random) -> SwarmConfig:
@@ -43,8 +43,8 @@ def _same_timeouts(random: Random) -> SwarmConfig:
     )
 
 
-def _leader_dies(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-    return FaultSchedule((at(swarm.faults_s, kinds.Destroy(LEADER)),))
+def _leader_dies(random: Random, swarm: SwarmConfig) -> Schedule:
+    return Schedule((Entry.at(swarm.faults_s, kinds.Destroy(LEADER)),))
 
 
 def _churn(random: Random) -> SwarmConfig:
@@ -59,7 +59,7 @@ def _churn(random: Random) -> SwarmConfig:
     )
 
 
-def _churn_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _churn_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Membership changes continually, and each leader is isolated or stopped."""
     faults = []
     for _ in range(60):
@@ -72,34 +72,34 @@ def _churn_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
             change = evolve(change, fault=evolve(change.fault, transition=0))
         faults.append(change)
         if next_fault_name:
-            faults.append(at(at_s, draw_fault(random, swarm, next_fault_name).fault, until_s))
-    return FaultSchedule.of(faults)
+            faults.append(Entry.at(at_s, draw_fault(random, swarm, next_fault_name).fault, until_s))
+    return Schedule(faults)
 
 
 def _two_members(random: Random) -> SwarmConfig:
     return SwarmConfig(members=2, delay_us=(2_000, 20_000), operations=20, faults_s=1.0)
 
 
-def _remove_leader(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _remove_leader(random: Random, swarm: SwarmConfig) -> Schedule:
     """Remove a member, and isolate the leader before the other member learns of it."""
     faults = []
     for at_s in (0.4, 0.8):
         member_id = random.choice((1, 2))
         at_s += random.choice((0.0, 0.1))
         isolate_s = round(at_s + random.choice((0.0, 0.001, 0.002)), 3)
-        faults.append(at(at_s, kinds.RemoveMember(stores(member_id))))
-        faults.append(at(isolate_s, ISOLATE_LEADER, isolate_s + 0.1))
-    return FaultSchedule.of(faults)
+        faults.append(Entry.at(at_s, kinds.RemoveMember(stores(member_id))))
+        faults.append(Entry.at(isolate_s, ISOLATE_LEADER, isolate_s + 0.1))
+    return Schedule(faults)
 
 
-def _transfer_to_crashed(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _transfer_to_crashed(random: Random, swarm: SwarmConfig) -> Schedule:
     """A leader is asked to transfer leadership to a member that has just crashed."""
     crashed_member = stores(random.choice(swarm.ids))
-    return FaultSchedule(
+    return Schedule(
         (
-            at(0.7, kinds.Kill(crashed_member), 1.0),
-            at(0.95, kinds.TransferLeader(crashed_member)),
-            at(1.0, kinds.Destroy(crashed_member)),
+            Entry.at(0.7, kinds.Kill(crashed_member), 1.0),
+            Entry.at(0.95, kinds.TransferLeader(crashed_member)),
+            Entry.at(1.0, kinds.Destroy(crashed_member)),
         )
     )
 
@@ -149,7 +149,7 @@ SMALL: Final[Mapping[str, RaftScenario]] = {
     scenario.name: scenario
     for scenario in (
         RaftScenario(
-            "repeating", "requests come again", _duplicating_network, lambda *_: FaultSchedule()
+            "repeating", "requests come again", _duplicating_network, lambda *_: Schedule()
         ),
         RaftScenario("dropping", "a leader drops itself", _two_members, _remove_leader),
         RaftScenario("same-timeouts", "the leader dies", _same_timeouts, _leader_dies),

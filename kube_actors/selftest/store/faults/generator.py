@@ -8,6 +8,7 @@ from random import Random
 from typing import Final
 
 from kube_actors import faults as kinds
+from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.harness import (
     DISK_PATTERNS,
     NETWORK_PATTERNS,
@@ -15,7 +16,6 @@ from kube_actors.selftest.harness import (
     PROCESS_PATTERNS,
     Pattern,
 )
-from kube_actors.selftest.schedule import CatalogueFault, FaultSchedule, at
 from kube_actors.selftest.store.faults.injection import CLIENTS
 from kube_actors.selftest.store.swarm import SwarmConfig
 
@@ -58,7 +58,7 @@ def draw_schedule(
     *,
     share: float = 0.4,
     turns: int = 1,
-) -> FaultSchedule:
+) -> Schedule:
     """Generate a schedule from a random subset of the patterns; ``turns`` multiplies the rate."""
     enabled_patterns = [name for name in patterns if random.random() < share] or [
         random.choice(patterns)
@@ -75,12 +75,12 @@ def draw_schedule(
     if random.random() < 0.15:
         at_s = random.uniform(0, swarm.faults_s)
         faults.append(draw_fault(random, swarm, "dead", at_s, 0.0))
-    return FaultSchedule.of(faults)
+    return Schedule(faults)
 
 
 def draw_fault(
     random: Random, swarm: SwarmConfig, name: str, at_s: float, lasting_s: float
-) -> CatalogueFault:
+) -> Entry:
     """Draw one fault of a pattern that begins at a time."""
     pattern = PATTERNS[name]
     slots = swarm.addresses if name in MEMBERSHIP else swarm.addresses[: swarm.members]
@@ -95,4 +95,4 @@ def draw_fault(
         amount = float(random.choice((0, 3, 20)))
     elif name in _AMOUNTS:
         amount = round(random.uniform(*_AMOUNTS[name]), 3)
-    return at(at_s, pattern.build(targets, amount), until_s)
+    return Entry.at(at_s, pattern.build(targets, amount), until_s)

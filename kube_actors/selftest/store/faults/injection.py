@@ -11,6 +11,7 @@ import anyio
 
 from kube_actors import faults
 from kube_actors.actor import LinkQuality, covering
+from kube_actors.faults import Entry
 from kube_actors.selftest.harness import (
     DAMAGING,
     POWER_OFF_S,
@@ -19,7 +20,6 @@ from kube_actors.selftest.harness import (
     ScheduleInjector,
     damage_disk,
 )
-from kube_actors.selftest.schedule import FaultSchedule
 from kube_actors.selftest.store.faults.budget import spares
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.operator import OPERATIONS, Operator
@@ -40,14 +40,12 @@ SUPPORTED: Final = tuple(
 class StoreInjector(ScheduleInjector):
     """Injects one schedule into one group, within the fault budget."""
 
-    simulation = "store"
-
     def __init__(
         self,
         group: StoreGroup,
         network: LoggedNetwork,
         operator: Operator,
-        schedule: FaultSchedule,
+        schedule: Iterable[Entry],
     ) -> None:
         super().__init__(network, schedule, group.swarm.faults_s)
         self._group = group

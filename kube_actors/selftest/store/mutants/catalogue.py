@@ -6,10 +6,9 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors.faults import DiskLoss, Kill, Partition
+from kube_actors.faults import DiskLoss, Entry, Kill, Partition, Schedule
 from kube_actors.selftest.harness import drops_synced_writes, opens_corrupt_log
 from kube_actors.selftest.mutant import Mutant
-from kube_actors.selftest.schedule import FaultSchedule, at
 from kube_actors.selftest.store.mutants import incarnations, rules
 from kube_actors.selftest.store.scenarios import CROWDED, DISKS_ONLY, StoreScenario, of
 from kube_actors.selftest.store.swarm import SwarmConfig, draw
@@ -22,23 +21,23 @@ def _small_store(random: Random) -> SwarmConfig:
     return evolve(swarm, limits={"snapshot_entries": random.choice((10, 10_000))})
 
 
-def _disk_loss_during_partition(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _disk_loss_during_partition(random: Random, swarm: SwarmConfig) -> Schedule:
     """Isolate one member while two write; then wipe one writer, kill the other and heal."""
     wiped, killed, isolated = (f"store/{slot}" for slot in random.sample((1, 2, 3), 3))
     # Usually before any member's start has been committed to the log.
     partition_s = round(random.choice((0.01, 0.02, random.uniform(0.1, 2.0))), 3)
     disk_loss_s = round(partition_s + random.uniform(0.1, 0.5), 3)
     heal_s = round(disk_loss_s + random.choice((0.05, 1.5)), 3)
-    return FaultSchedule.of(
+    return Schedule(
         [
-            at(partition_s, Partition(isolated), heal_s),
-            at(disk_loss_s, Kill(killed), 7.0),
-            at(disk_loss_s, DiskLoss(wiped), 7.5),
+            Entry.at(partition_s, Partition(isolated), heal_s),
+            Entry.at(disk_loss_s, Kill(killed), 7.0),
+            Entry.at(disk_loss_s, DiskLoss(wiped), 7.5),
         ]
     )
 
 
-def _leader_churn(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _leader_churn(random: Random, swarm: SwarmConfig) -> Schedule:
     """The leadership moves again and again, and members die."""
     return of("kill", "crash", "move-leader", "isolate", share=0.7)(random, swarm)
 
