@@ -182,7 +182,8 @@ def _is_documented_elsewhere(node: ast.FunctionDef | ast.AsyncFunctionDef) -> bo
         each.attr if isinstance(each, ast.Attribute) else getattr(each, "id", "")
         for each in node.decorator_list
     }
-    return bool(names & {"overload", "setter", "override"})
+    is_fault_effect = node.name == "effect" and getattr(node.returns, "id", "") == "Effect"
+    return is_fault_effect or bool(names & {"overload", "setter", "override"})
 
 
 @pytest.mark.parametrize("package", PACKAGES)

@@ -25,7 +25,6 @@ from kube_actors.actor.errors import (
 )
 from kube_actors.actor.event_log import event_of, format_field, log_event
 from kube_actors.actor.faulty_network import FaultyNetwork
-from kube_actors.actor.link_rules import Fault as LinkQuality
 from kube_actors.actor.loop import Clock, WaitQueue
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, known_tags, message, register, tag_of
@@ -57,6 +56,7 @@ from kube_actors.actor.supervision import (
     Workers,
     serve_metrics,
 )
+from kube_actors.links import LinkQuality
 
 if TYPE_CHECKING:
     from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls

@@ -17,9 +17,10 @@ import attrs
 from kube_actors._base.frozen import define
 from kube_actors.actor.address import Address, prefixes
 from kube_actors.actor.errors import MalformedMessage
-from kube_actors.actor.link_rules import NO_FAULT, Fault, Rules
+from kube_actors.actor.link_rules import Rules
 from kube_actors.actor.loop import Timer, Timers
 from kube_actors.actor.messaging import Envelope, Frame, undeliverable
+from kube_actors.links import HEALTHY, LinkQuality
 
 HELD_MAX = 65_536
 """Envelopes a held link keeps; the oldest are lost beyond that."""
@@ -61,7 +62,7 @@ class _Link:
         self.random = rng
         self.cut = False
         self.held = False
-        self.fault = NO_FAULT
+        self.fault = HEALTHY
         self.last_arrival_s = 0.0
         self.is_healthy = True
         self.in_flight: dict[int, tuple[float, Timer, Envelope]] = {}
@@ -95,8 +96,8 @@ class MemoryNetwork:
         self._links: dict[tuple[Address, Address], _Link] = {}
         self._cuts: Rules[bool] = Rules(False)
         self._holds: Rules[bool] = Rules(False)
-        self._faults: Rules[Fault] = Rules(NO_FAULT)
-        self._policy: Callable[[str, str], tuple[bool, Fault]] | None = None
+        self._faults: Rules[LinkQuality] = Rules(HEALTHY)
+        self._policy: Callable[[str, str], tuple[bool, LinkQuality]] | None = None
         self._in_flight_count = 0
         self._envelope_ids = count()
         self._has_fast_path = True
@@ -195,15 +196,15 @@ class MemoryNetwork:
             corrupt: Probability that a bit is flipped, so that the envelope is discarded.
         """
         delay_range_s = delay_s if isinstance(delay_s, tuple) else (delay_s, delay_s)
-        fault = Fault(drop, delay_range_s, duplicate, reorder, corrupt)
+        fault = LinkQuality(drop, delay_range_s, duplicate, reorder, corrupt)
         self._faults.put(prefixes(source), prefixes(target), fault)
         self._on_rules_changed()
 
-    def set_policy(self, policy: Callable[[str, str], tuple[bool, Fault]] | None) -> None:
+    def set_policy(self, policy: Callable[[str, str], tuple[bool, LinkQuality]] | None) -> None:
         """Install a callback that decides which faults apply to each network link.
 
         Given a source and a target address, it returns whether the link is cut and the link's
-        ``Fault``. It applies in addition to the other injected faults, and ``heal`` keeps it. Its
+        quality. It applies in addition to the other injected faults, and ``heal`` keeps it. Its
         results are cached per link.
         """
         self._policy = policy
@@ -281,7 +282,7 @@ class MemoryNetwork:
             default=0,
         )
         return not any(
-            link.cut or link.held or link.fault != NO_FAULT or link.last_arrival_s > now_s
+            link.cut or link.held or link.fault != HEALTHY or link.last_arrival_s > now_s
             for link in links
         )
 
@@ -353,9 +354,9 @@ class MemoryNetwork:
         link.fault = self._faults.verdict(*endpoints)
         if self._policy is not None:
             cut, fault = self._policy(*endpoints)
-            link.cut = link.cut or cut
-            link.fault = fault if link.fault is NO_FAULT else link.fault.combined(fault)
-        link.is_healthy = not (link.cut or link.held) and link.fault == NO_FAULT
+            link.cut, link.held = link.cut or cut or fault.cut, link.held or fault.held
+            link.fault = link.fault.combined(fault)
+        link.is_healthy = not (link.cut or link.held) and link.fault == HEALTHY
 
     def _link(self, source: Address, target: Address) -> _Link:
         endpoints = (source, target)

@@ -2,8 +2,8 @@
 
 A fault is a frozen value such as ``Kill("master/2")`` or ``Loss("node/*", 0.2)``, with one name and
 one meaning in ``CATALOGUE``. A ``Schedule`` places faults in time; it is written by hand or comes
-from ``generate``. Nothing here injects a fault: ``Cluster.faults`` and the simulations do, and each
-raises ``UnsupportedFault`` for a fault that it cannot inject. ``FaultRule`` aims at API requests,
+from ``generate``. A fault states its ``Effect``. ``Cluster.faults`` and the simulations apply it,
+or raise ``UnsupportedFault`` if they cannot. ``FaultRule`` aims at API requests,
 ``Traced`` records what it did to one, and ``Evidence`` counts what a campaign injected.
 """
 
@@ -82,6 +82,7 @@ from kube_actors.faults.builtin import (
 )
 from kube_actors.faults.catalogue import (
     CATALOGUE,
+    SYSTEMS,
     Fault,
     FaultSpec,
     FieldSpec,
@@ -91,7 +92,10 @@ from kube_actors.faults.catalogue import (
     fault_from_data,
     register,
     require_supported,
+    require_system,
+    supported_faults,
 )
+from kube_actors.faults.effect import Effect
 from kube_actors.faults.evidence import Evidence
 from kube_actors.faults.generator import Topology, generate, generated_faults
 from kube_actors.faults.links import LinkEnd, covers, link_between
@@ -187,6 +191,7 @@ __all__ = [
     "Duplicate",
     "ENTRIES_MAX",
     "EVENTS",
+    "Effect",
     "Entry",
     "Evidence",
     "Fault",
@@ -243,6 +248,7 @@ __all__ = [
     "ResidualLatency",
     "RolloutRestart",
     "RunSetup",
+    "SYSTEMS",
     "SaveSnapshot",
     "Schedule",
     "Selector",
@@ -275,5 +281,7 @@ __all__ = [
     "parse_selectors",
     "register",
     "require_supported",
+    "require_system",
     "select",
+    "supported_faults",
 ]

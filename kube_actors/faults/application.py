@@ -20,6 +20,7 @@ IO_METHODS: Final = (
 """The file operations that I/O faults can hit, by their names in FUSE."""
 _ATTRIBUTES: Final = ("perm", "size", "ino", "nlink", "uid", "gid", "atime", "mtime", "ctime")
 _PODS: Final = ("pod",)
+_CLUSTER: Final = ("cluster",)
 _SECONDS_MAX: Final = 1e9
 _HEADER: Final = r"[\w!#$%&'*+.^`|~-]+:[^\r\n]*"
 _METHOD: Final = r"[A-Z-]*"
@@ -39,7 +40,7 @@ def _require(fault: object, name: str, pattern: str, expected: str) -> None:
             raise Malformed(name, f"expected {expected}, got {text!r}")
 
 
-@register("drain", "operation", ("node",))
+@register("drain", "operation", ("node",), _CLUSTER)
 @frozen
 class Drain(TargetedFault):
     """Cordon a node and evict its pods, as ``kubectl drain`` does; healing uncordons it.
@@ -48,7 +49,7 @@ class Drain(TargetedFault):
     """
 
 
-@register("rollout-restart", "operation", WORKLOAD_KINDS, lasting=False)
+@register("rollout-restart", "operation", WORKLOAD_KINDS, _CLUSTER, lasting=False)
 @frozen
 class RolloutRestart(TargetedFault):
     """Replace a workload's pods by its update strategy, as ``kubectl rollout restart`` does."""
@@ -69,13 +70,13 @@ class DnsFault(TargetedFault):
         _require(self, "patterns", r"[\w.*?-]+", "a host name or a glob, such as db.shop.*")
 
 
-@register("dns-error", "dns", _PODS)
+@register("dns-error", "dns", _PODS, _CLUSTER)
 @frozen
 class DnsError(DnsFault):
     """Fail a pod's DNS lookups, as a server failure does."""
 
 
-@register("dns-random", "dns", _PODS)
+@register("dns-random", "dns", _PODS, _CLUSTER)
 @frozen
 class DnsRandom(DnsFault):
     """Answer a pod's DNS lookups with random addresses, at which nothing responds."""
@@ -142,13 +143,13 @@ def _check_status(name: str, code: int) -> None:
         raise Malformed(name, f"expected a status from 200 to 599, got {code}")
 
 
-@register("http-abort", "http", _PODS)
+@register("http-abort", "http", _PODS, _CLUSTER)
 @frozen
 class HttpAbort(HttpFault):
     """Reset the connection instead of delivering a request or response."""
 
 
-@register("http-delay", "http", _PODS)
+@register("http-delay", "http", _PODS, _CLUSTER)
 @frozen
 class HttpDelay(HttpFault):
     """Delay requests or responses."""
@@ -156,7 +157,7 @@ class HttpDelay(HttpFault):
     delay_s: float = field(metadata=about("Seconds added to each message.", 0, _SECONDS_MAX))
 
 
-@register("http-replace", "http", _PODS)
+@register("http-replace", "http", _PODS, _CLUSTER)
 @frozen
 class HttpReplace(HttpFault):
     """Replace parts of requests or responses."""
@@ -190,7 +191,7 @@ class HttpReplace(HttpFault):
         self._require_any("new_code", "new_method", "new_path", "queries", "headers", "body")
 
 
-@register("http-patch", "http", _PODS)
+@register("http-patch", "http", _PODS, _CLUSTER)
 @frozen
 class HttpPatch(HttpFault):
     """Add to requests or responses."""
@@ -257,7 +258,7 @@ class IoFault(TargetedFault):
         return IO_METHODS
 
 
-@register("io-delay", "io", _PODS)
+@register("io-delay", "io", _PODS, _CLUSTER)
 @frozen
 class IoDelay(IoFault):
     """Delay file operations on a pod's volumes."""
@@ -265,7 +266,7 @@ class IoDelay(IoFault):
     delay_s: float = field(metadata=about("Seconds added to each operation.", 0, _SECONDS_MAX))
 
 
-@register("io-error", "io", _PODS)
+@register("io-error", "io", _PODS, _CLUSTER)
 @frozen
 class IoError(IoFault):
     """Fail file operations on a pod's volumes."""
@@ -273,7 +274,7 @@ class IoError(IoFault):
     errno: int = field(default=5, metadata=about("The error number; 5 is EIO.", 1, 133))
 
 
-@register("io-attributes", "io", _PODS)
+@register("io-attributes", "io", _PODS, _CLUSTER)
 @frozen
 class IoAttributes(IoFault):
     """Override what ``stat`` reports about files on a pod's volumes."""
@@ -297,7 +298,7 @@ class IoAttributes(IoFault):
         return ("getattr",)
 
 
-@register("io-mistake", "io", _PODS)
+@register("io-mistake", "io", _PODS, _CLUSTER)
 @frozen
 class IoMistake(IoFault):
     """Overwrite parts of the data that a pod reads from or writes to its volumes."""

@@ -1,5 +1,6 @@
 """The built-in faults of processes, networks, disks, clocks, pods and the API."""
 
+import errno
 from functools import partial
 from typing import Any, Final, Literal
 
@@ -9,6 +10,7 @@ from attrs import field
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.api_rules import KINDS, FaultRule
 from kube_actors.faults.catalogue import (
+    SYSTEMS,
     Fault,
     FaultSpec,
     FieldSpec,
@@ -18,6 +20,8 @@ from kube_actors.faults.catalogue import (
     register,
     selector_tuple,
 )
+from kube_actors.faults.effect import Effect
+from kube_actors.links import LinkQuality
 from kube_actors.serialization import Malformed, StrictConverter
 
 _ANY: Final = ("master", "node", "actor")
@@ -25,6 +29,8 @@ _ANY_OR_POD: Final = (*_ANY, "pod")
 _MACHINES: Final = ("master", "node")
 _STORES: Final = ("master", "store")
 _PODS: Final = ("pod",)
+_CLUSTERS: Final = ("cluster", "cluster-sim")
+_NOT_STORE: Final = (*_CLUSTERS, "raft-sim", "lab")
 _SECONDS_MAX: Final = 1e9
 _API_PREFIX: Final = "api-"
 _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
@@ -32,31 +38,37 @@ _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 Direction = Literal["both", "out", "in"]
 
 
-@register("kill", "process", _ANY)
+@register("kill", "process", _ANY, SYSTEMS)
 @frozen
 class Kill(TargetedFault):
     """Stop the target at once, as a power cut does; it stays down until healed."""
 
+    def effect(self) -> Effect:
+        return Effect(down=True)
 
-@register("crash", "process", _ANY, lasting=False)
+
+@register("crash", "process", _ANY, SYSTEMS, lasting=False)
 @frozen
 class Crash(TargetedFault):
     """Crash the target as an unhandled exception would; its supervisor restarts it."""
 
 
-@register("pause", "process", _ANY_OR_POD)
+@register("pause", "process", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Pause(TargetedFault):
     """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too."""
 
+    def effect(self) -> Effect:
+        return Effect(paused=True)
 
-@register("shutdown", "process", ("node",))
+
+@register("shutdown", "process", ("node",), _CLUSTERS)
 @frozen
 class Shutdown(TargetedFault):
     """Shut a node down gracefully: it ends its pods, then stays down until healed."""
 
 
-@register("partition", "network", _ANY_OR_POD)
+@register("partition", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Partition(TargetedFault):
     """Partition the network between groups, or between one group and everything else.
@@ -71,6 +83,9 @@ class Partition(TargetedFault):
         kw_only=True,
         metadata=about("Cut only what a group sends to the groups after it, or to the rest."),
     )
+
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(cut=True))
 
 
 @frozen
@@ -100,13 +115,16 @@ class RandomLinkFault(LinkFault):
     probability: float = field(metadata=about("The probability for each message.", 0, 1))
 
 
-@register("loss", "network", _ANY_OR_POD)
+@register("loss", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Loss(RandomLinkFault):
     """Drop messages."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(drop=self.probability))
 
-@register("delay", "network", _ANY_OR_POD)
+
+@register("delay", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Delay(LinkFault):
     """Delay messages; they keep their order."""
@@ -116,26 +134,38 @@ class Delay(LinkFault):
         default=0.0, metadata=about("Up to this many seconds more, at random.", 0, _SECONDS_MAX)
     )
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(delay_s=(self.delay_s, self.delay_s + self.jitter_s)))
 
-@register("reorder", "network", _ANY_OR_POD)
+
+@register("reorder", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Reorder(RandomLinkFault):
     """Hold messages for up to 50 ms, so that later ones overtake them."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(reorder=self.probability))
 
-@register("duplicate", "network", _ANY_OR_POD)
+
+@register("duplicate", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Duplicate(RandomLinkFault):
     """Deliver messages twice."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(duplicate=self.probability))
 
-@register("corrupt", "network", _ANY_OR_POD)
+
+@register("corrupt", "network", _ANY_OR_POD, SYSTEMS)
 @frozen
 class Corrupt(RandomLinkFault):
     """Flip one bit of messages; the receiver's checksum rejects them."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(corrupt=self.probability))
 
-@register("bandwidth", "network", _PODS)
+
+@register("bandwidth", "network", _PODS, _CLUSTERS)
 @frozen
 class Bandwidth(LinkFault):
     """Limit the rate of a pod's traffic; all of its connections share the limit."""
@@ -143,45 +173,54 @@ class Bandwidth(LinkFault):
     bytes_per_s: float = field(metadata=about("Bytes per second in each direction.", 1, 1e15))
 
 
-@register("disk-slow", "disk", (*_STORES, "pod"))
+@register("disk-slow", "disk", (*_STORES, "pod"), SYSTEMS)
 @frozen
 class DiskSlow(TargetedFault):
     """Make each write of a store member or pod take longer."""
 
     delay_s: float = field(metadata=about("Seconds added to each write.", 0, _SECONDS_MAX))
 
+    def effect(self) -> Effect:
+        return Effect(disk_delay_s=self.delay_s)
 
-@register("disk-full", "disk", (*_STORES, "pod"))
+
+@register("disk-full", "disk", (*_STORES, "pod"), SYSTEMS)
 @frozen
 class DiskFull(TargetedFault):
     """Fail each write with "no space left"; nothing of it is stored."""
 
+    def effect(self) -> Effect:
+        return Effect(disk_errno=errno.ENOSPC)
 
-@register("disk-failure", "disk", (*_STORES, "pod"))
+
+@register("disk-failure", "disk", (*_STORES, "pod"), SYSTEMS)
 @frozen
 class DiskFailure(TargetedFault):
     """Fail each write, and each attempt to open the disk, with an I/O error."""
 
+    def effect(self) -> Effect:
+        return Effect(disk_errno=errno.EIO)
 
-@register("torn-write", "disk", _STORES)
+
+@register("torn-write", "disk", _STORES, _NOT_STORE)
 @frozen
 class TornWrite(TargetedFault):
     """Crash a store member during its next disk write, so that only a part is stored."""
 
 
-@register("bit-rot", "disk", _STORES)
+@register("bit-rot", "disk", _STORES, (*_CLUSTERS, "store-sim"))
 @frozen
 class BitRot(TargetedFault):
     """Flip a bit in a store member's log and restart it; healing rebuilds it from the others."""
 
 
-@register("disk-loss", "disk", _STORES)
+@register("disk-loss", "disk", _STORES, (*_CLUSTERS, "store-sim", "lab"))
 @frozen
 class DiskLoss(TargetedFault):
     """Delete a store member's data and restart it; healing rebuilds it from the others."""
 
 
-@register("clock-skew", "clock", (*_MACHINES, "pod"))
+@register("clock-skew", "clock", (*_MACHINES, "pod"), _NOT_STORE)
 @frozen
 class ClockSkew(TargetedFault):
     """Shift a machine's or pod's wall clock by a fixed offset, until the fault is healed."""
@@ -190,8 +229,11 @@ class ClockSkew(TargetedFault):
         metadata=about("Seconds ahead; negative for behind.", -_SECONDS_MAX, _SECONDS_MAX)
     )
 
+    def effect(self) -> Effect:
+        return Effect(clock_offset_s=self.offset_s)
 
-@register("clock-drift", "clock", (*_MACHINES, "pod"))
+
+@register("clock-drift", "clock", (*_MACHINES, "pod"), _NOT_STORE)
 @frozen
 class ClockDrift(TargetedFault):
     """Make a machine's or pod's clock run fast or slow; healing restores the correct time."""
@@ -201,8 +243,11 @@ class ClockDrift(TargetedFault):
         default=False, kw_only=True, metadata=about("Healing restores the rate, but not the time.")
     )
 
+    def effect(self) -> Effect:
+        return Effect(clock_rate=self.rate)
 
-@register("pod-kill", "pod", _PODS, lasting=False)
+
+@register("pod-kill", "pod", _PODS, _CLUSTERS, lasting=False)
 @frozen
 class PodKill(TargetedFault):
     """Delete the pod through the API."""
@@ -219,7 +264,7 @@ class ContainerFault(TargetedFault):
     )
 
 
-@register("container-exit", "pod", _PODS, lasting=False)
+@register("container-exit", "pod", _PODS, _CLUSTERS, lasting=False)
 @frozen
 class ContainerExit(ContainerFault):
     """End a running container at once; the pod's restart policy applies."""
@@ -227,7 +272,7 @@ class ContainerExit(ContainerFault):
     exit_code: int = field(default=137, metadata=about("The exit code that it reports.", 0, 255))
 
 
-@register("oom-kill", "pod", _PODS, lasting=False)
+@register("oom-kill", "pod", _PODS, _CLUSTERS, lasting=False)
 @frozen
 class OomKill(ContainerFault):
     """End a running container with exit code 137 and the reason OOMKilled."""
@@ -242,30 +287,42 @@ class LastingPodFault(TargetedFault):
     )
 
 
-@register("unready", "pod", _PODS)
+@register("unready", "pod", _PODS, _CLUSTERS)
 @frozen
 class Unready(ContainerFault, LastingPodFault):
     """Report containers as not ready, whatever their probes say."""
 
+    def effect(self) -> Effect:
+        return Effect(unready=(self.container,))
 
-@register("pod-failure", "pod", _PODS)
+
+@register("pod-failure", "pod", _PODS, _CLUSTERS)
 @frozen
 class PodFailure(LastingPodFault):
     """End a pod's containers and keep them from starting; the pod is not replaced."""
 
+    def effect(self) -> Effect:
+        return Effect(start_delay_s=_SECONDS_MAX)
 
-@register("slow-start", "pod", _PODS)
+
+@register("slow-start", "pod", _PODS, _CLUSTERS)
 @frozen
 class SlowStart(LastingPodFault):
     """Keep containers that are about to start in ContainerCreating for longer."""
 
     delay_s: float = field(metadata=about("Seconds added to each start.", 0, _SECONDS_MAX))
 
+    def effect(self) -> Effect:
+        return Effect(start_delay_s=self.delay_s)
 
-@register("pull-failure", "pod", _PODS)
+
+@register("pull-failure", "pod", _PODS, _CLUSTERS)
 @frozen
 class PullFailure(LastingPodFault):
     """Fail the image pull of containers that are about to start, with ErrImagePull."""
+
+    def effect(self) -> Effect:
+        return Effect(pull_fails=True)
 
 
 @frozen
@@ -320,7 +377,9 @@ def _register_api_kinds() -> None:
         meaning = f"{kind.meaning[0].upper()}{kind.meaning[1:]}."
         name = _API_PREFIX + name
         add_to_catalogue(
-            name, partial(FaultSpec, name, "api", meaning, taken, ("api",), True, ApiRule)
+            name,
+            partial(FaultSpec, name, "api", meaning, taken, ("api",), True, ApiRule),
+            ["cluster"],
         )
 
 

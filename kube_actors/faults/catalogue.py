@@ -1,7 +1,8 @@
 """The ``Fault`` base class and the catalogue in which every kind of fault is registered.
 
 A fault is a frozen attrs class. Its docstring's first line is its meaning and its fields are its
-parameters; the file format, the command line and the reference table are derived from them.
+parameters; the file format, the command line and the reference table are derived from them. Its
+registration names the systems that support it, and each of those applies its ``effect``.
 """
 
 import math
@@ -12,11 +13,22 @@ from typing import Any, ClassVar, Final, TypeVar
 import attrs
 
 from kube_actors._base.frozen import frozen
+from kube_actors.faults.effect import NO_EFFECT, PARTS, Effect
 from kube_actors.faults.selectors import parse_selectors
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
 _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
+_SYSTEMS: Final = {
+    "cluster": ("a cluster", tuple(PARTS)),
+    "cluster-sim": ("the cluster simulation", tuple(PARTS)),
+    "store-sim": ("the store simulation", ("process", "network", "disk")),
+    "raft-sim": ("the Raft simulation", ("process", "network", "disk", "clock")),
+    "lab": ("the lab", ("process", "network", "disk", "clock")),
+}
+"""Each system's name in messages, and the groups whose effects it applies."""
+SYSTEMS: Final = tuple(_SYSTEMS)
+"""The systems that inject faults of the catalogue."""
 
 
 class UnsupportedFault(ValueError):
@@ -67,6 +79,10 @@ class Fault:
     def spec(self) -> "FaultSpec":
         """The fault's entry in the catalogue."""
         return CATALOGUE[self.name]
+
+    def effect(self) -> Effect:
+        """Return the state in which the fault keeps its targets. A one-off action has none."""
+        return NO_EFFECT
 
     def weaker(self) -> "Fault | None":
         """Return a milder form of this fault for the shrinker to try, or None if it has none."""
@@ -177,6 +193,7 @@ class FaultSpec:
 
 
 _SPECS: Final[dict[str, Callable[[], FaultSpec]]] = {}
+_SUPPORTED: Final[dict[str, list[str]]] = {system: [] for system in _SYSTEMS}
 
 
 class _Catalogue(Mapping[str, FaultSpec]):
@@ -198,15 +215,29 @@ CATALOGUE: Final[Mapping[str, FaultSpec]] = _Catalogue()
 F = TypeVar("F", bound=Fault)
 
 
-def add_to_catalogue(name: str, build: Callable[[], FaultSpec]) -> None:
+def add_to_catalogue(name: str, build: Callable[[], FaultSpec], systems: Collection[str]) -> None:
     """Add the entry that ``build`` returns. Raises ValueError if its name is taken."""
     if name in _SPECS:
         raise ValueError(f"there is already a fault called {name!r}")
+    if unknown := [system for system in systems if system not in SYSTEMS]:
+        raise ValueError(f"{name}: unknown system {unknown[0]!r}; choose from {', '.join(SYSTEMS)}")
     _SPECS[name] = cache(build)
+    for system in systems:
+        _SUPPORTED[system].append(name)
+
+
+def supported_faults(system: str) -> tuple[str, ...]:
+    """Return the names of the faults that one of the ``SYSTEMS`` injects."""
+    return tuple(_SUPPORTED[system])
 
 
 def register(
-    name: str, group: str, targets: tuple[str, ...], *, lasting: bool = True
+    name: str,
+    group: str,
+    targets: tuple[str, ...],
+    systems: Collection[str] = (),
+    *,
+    lasting: bool = True,
 ) -> Callable[[type[F]], type[F]]:
     """Return a class decorator, to go above ``@attrs.frozen``, that registers a fault."""
 
@@ -217,7 +248,7 @@ def register(
         return FaultSpec(name, group, meaning, specs, targets, lasting, kind)
 
     def decorate(kind: type[F]) -> type[F]:
-        add_to_catalogue(name, partial(describe, kind))
+        add_to_catalogue(name, partial(describe, kind), systems)
         kind._name = name
         return kind
 
@@ -253,3 +284,25 @@ def require_supported(fault: Fault, supported: Collection[str], system: str) -> 
         raise UnsupportedFault(
             f"{system} does not support the fault {fault.name}; it supports {', '.join(supported)}"
         )
+
+
+def require_system(fault: Fault, system: str) -> None:
+    """Raise UnsupportedFault unless one of the ``SYSTEMS`` applies the whole of a fault."""
+    title, groups = _SYSTEMS[system]
+    require_supported(fault, _SUPPORTED[system], title)
+    spec = fault.spec
+    if spec.fault_class.__module__.startswith("kube_actors."):
+        return
+    effect, parts = fault.effect(), PARTS.get(spec.group, ())
+    base = "LinkFault" if spec.group == "network" else "TargetedFault"
+    if spec.group not in groups:
+        problem = f"its group must be one of {', '.join(groups)}"
+    elif not spec.lasting or base not in (kind.__name__ for kind in type(fault).__mro__):
+        problem = f"it must be a lasting {base}"
+    elif effect == NO_EFFECT or effect != Effect(**{p: getattr(effect, p) for p in parts}):
+        problem = f"its effect() must set some of {', '.join(parts)}, and nothing else"
+    elif effect.link and (effect.link.held or effect.link.stragglers or effect.link.snapshot_drop):
+        problem = "only built-in faults can set held, stragglers and snapshot_drop"
+    else:
+        return
+    raise UnsupportedFault(f"{title} cannot inject {fault.name}: {problem}")

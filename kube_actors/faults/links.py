@@ -1,17 +1,14 @@
 """The state of a network link, as a pure function of the active network faults."""
 
 from collections.abc import Iterable
-from functools import cache
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Protocol
 
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
-from kube_actors.faults.builtin import Delay, LinkFault, Loss, Partition, RandomLinkFault
+from kube_actors.faults.builtin import LinkFault, Partition
 from kube_actors.faults.catalogue import Fault
-
-if TYPE_CHECKING:
-    from kube_actors.actor import LinkQuality
+from kube_actors.links import HEALTHY, LinkQuality
 
 
 class Resolved(Protocol):
@@ -47,16 +44,13 @@ class LinkEnd:
 
 def link_between(
     active: Iterable[Resolved], sender: LinkEnd, receiver: LinkEnd
-) -> tuple[bool, "LinkQuality"]:
+) -> tuple[bool, LinkQuality]:
     """Return whether a partition cuts a link, and its quality (such as loss and delay)."""
-    cut, quality = False, _healthy()
+    quality = HEALTHY
     for resolved in active:
-        fault = resolved.fault
-        if isinstance(fault, Partition):
-            cut = cut or covers(resolved, sender, receiver)
-        elif isinstance(fault, Delay | RandomLinkFault) and covers(resolved, sender, receiver):
-            quality = quality.combined(evolve(_healthy(), **_quality(fault)))
-    return cut, quality
+        if covers(resolved, sender, receiver) and (link := resolved.fault.effect().link):
+            quality = quality.combined(link)
+    return quality.cut, evolve(quality, cut=False) if quality.cut else quality
 
 
 def covers(active: Resolved, sender: LinkEnd, receiver: LinkEnd) -> bool:
@@ -70,14 +64,6 @@ def covers(active: Resolved, sender: LinkEnd, receiver: LinkEnd) -> bool:
         (fault.direction != "in" and _leaves(active, sender, receiver))
         or (fault.direction != "out" and _leaves(active, receiver, sender))
     )
-
-
-@cache
-def _healthy() -> "LinkQuality":
-    # Imported here because the command line loads the catalogue to build its verbs.
-    from kube_actors.actor import LinkQuality
-
-    return LinkQuality()
 
 
 def _cuts(partition: Resolved, near: LinkEnd, far: LinkEnd) -> bool:
@@ -96,10 +82,3 @@ def _leaves(fault: Resolved, near: LinkEnd, far: LinkEnd) -> bool:
         return False
     targets = (name for group in fault.groups for name in group)
     return any(name in near.names and name not in far.names for name in targets)
-
-
-def _quality(fault: LinkFault) -> dict[str, Any]:
-    if isinstance(fault, Delay):
-        return {"delay_s": (fault.delay_s, fault.delay_s + fault.jitter_s)}
-    assert isinstance(fault, RandomLinkFault)
-    return {"drop" if isinstance(fault, Loss) else fault.name: fault.probability}

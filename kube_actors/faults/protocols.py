@@ -1,28 +1,33 @@
 """Faults and operations that only the simulations and the lab inject."""
 
-from typing import Final
+import errno
+from collections.abc import Callable
 
 from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.builtin import LinkFault, RandomLinkFault
-from kube_actors.faults.catalogue import Fault, TargetedFault, about, register
-
-_GROUP: Final = "protocol"
-_RAFT: Final = ("raft-sim",)
-_STORE: Final = ("store-sim",)
-_BOTH: Final = (*_RAFT, *_STORE)
-_CLUSTER: Final = ("cluster-sim",)
-_ALL: Final = (*_BOTH, *_CLUSTER)
+from kube_actors.faults.catalogue import F, Fault, TargetedFault, about, register
+from kube_actors.faults.effect import Effect
+from kube_actors.links import LinkQuality, Stragglers
 
 
-@register("destroy", _GROUP, _ALL, lasting=False)
+def _register(name: str, *systems: str, lasting: bool = True) -> Callable[[type[F]], type[F]]:
+    """Register a fault whose entry names the simulations in place of kinds of target."""
+    simulations = tuple(system for system in systems if system != "lab")
+    return register(name, "protocol", simulations or systems, systems, lasting=lasting)
+
+
+@_register("destroy", "raft-sim", "store-sim", "cluster-sim", "lab", lasting=False)
 @frozen
 class Destroy(TargetedFault):
     """Stop the target for good; the others must recover without it."""
 
+    def effect(self) -> Effect:
+        return Effect(down=True)
 
-@register("crash-in-write", _GROUP, _RAFT)
+
+@_register("crash-in-write", "raft-sim", "lab")
 @frozen
 class CrashInWrite(TargetedFault):
     """Stop a member during its next write; it stays down until healed."""
@@ -31,13 +36,16 @@ class CrashInWrite(TargetedFault):
     torn: bool = field(default=False, metadata=about("Leave a partial record at the log's end."))
 
 
-@register("hold", _GROUP, _RAFT)
+@_register("hold", "raft-sim", "lab")
 @frozen
 class Hold(LinkFault):
     """Queue the messages of a link, and deliver them all when healed."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(held=True))
 
-@register("redeliver", _GROUP, _RAFT, lasting=False)
+
+@_register("redeliver", "raft-sim", "lab", lasting=False)
 @frozen
 class Redeliver(TargetedFault):
     """Deliver the latest messages to a member again."""
@@ -48,7 +56,7 @@ class Redeliver(TargetedFault):
     )
 
 
-@register("inbox-limit", _GROUP, _RAFT)
+@_register("inbox-limit", "raft-sim", "lab")
 @frozen
 class InboxLimit(TargetedFault):
     """Limit the number of messages that a member's inbox holds."""
@@ -56,15 +64,18 @@ class InboxLimit(TargetedFault):
     capacity: int = field(metadata=about("The number of messages.", 0, 1000))
 
 
-@register("snapshot-loss", _GROUP, _RAFT)
+@_register("snapshot-loss", "raft-sim", "lab")
 @frozen
 class SnapshotLoss(Fault):
     """Drop snapshots that are sent between members."""
 
     probability: float = field(metadata=about("The probability for each snapshot.", 0, 1))
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(snapshot_drop=self.probability))
 
-@register("corrupt-log", _GROUP, _RAFT, lasting=False)
+
+@_register("corrupt-log", "raft-sim", "lab", lasting=False)
 @frozen
 class CorruptLog(TargetedFault):
     """Corrupt one record of a member's log; its next restart detects that."""
@@ -72,19 +83,19 @@ class CorruptLog(TargetedFault):
     position: float = field(default=0.5, metadata=about("0 is the oldest, 1 the newest.", 0, 1))
 
 
-@register("corrupt-write", _GROUP, _RAFT, lasting=False)
+@_register("corrupt-write", "raft-sim", "lab", lasting=False)
 @frozen
 class CorruptWrite(TargetedFault):
     """Corrupt the next record that a member writes."""
 
 
-@register("corrupt-read", _GROUP, _RAFT, lasting=False)
+@_register("corrupt-read", "raft-sim", "lab", lasting=False)
 @frozen
 class CorruptRead(TargetedFault):
     """Corrupt one record as a member's next restart reads it; the disk stays intact."""
 
 
-@register("misdirected-write", _GROUP, _ALL)
+@_register("misdirected-write", "raft-sim", "store-sim", "cluster-sim", "lab")
 @frozen
 class MisdirectedWrite(TargetedFault):
     """Put a member's next write on top of older records; its next restart detects that."""
@@ -94,19 +105,22 @@ class MisdirectedWrite(TargetedFault):
     )
 
 
-@register("fsync-failure", _GROUP, _RAFT)
+@_register("fsync-failure", "raft-sim", "lab")
 @frozen
 class FsyncFailure(TargetedFault):
     """Fail a member's next fsync, and lose what it had not synced."""
 
+    def effect(self) -> Effect:
+        return Effect(disk_errno=errno.EIO)
 
-@register("disk-swap", _GROUP, _STORE)
+
+@_register("disk-swap", "store-sim")
 @frozen
 class DiskSwap(TargetedFault):
     """Restart two members with each other's disks, until healed."""
 
 
-@register("clock-jump", _GROUP, _RAFT, lasting=False)
+@_register("clock-jump", "raft-sim", "lab", lasting=False)
 @frozen
 class ClockJump(TargetedFault):
     """Give a member several ticks at once."""
@@ -114,37 +128,40 @@ class ClockJump(TargetedFault):
     ticks: int = field(metadata=about("The number of ticks.", 1, 1000))
 
 
-@register("clock-stop", _GROUP, _RAFT)
+@_register("clock-stop", "raft-sim", "lab")
 @frozen
 class ClockStop(TargetedFault):
     """Give a member no ticks; it still handles messages."""
 
+    def effect(self) -> Effect:
+        return Effect(clock_rate=1e-6)  # Not 0, so that its timers keep their remaining times.
 
-@register("transfer-leader", _GROUP, _BOTH, lasting=False)
+
+@_register("transfer-leader", "raft-sim", "store-sim", lasting=False)
 @frozen
 class TransferLeader(TargetedFault):
     """Ask the leader to transfer its leadership to the target."""
 
 
-@register("campaign", _GROUP, _RAFT, lasting=False)
+@_register("campaign", "raft-sim", lasting=False)
 @frozen
 class StartElection(TargetedFault):
     """Make a member start an election at once."""
 
 
-@register("forget-leader", _GROUP, _RAFT, lasting=False)
+@_register("forget-leader", "raft-sim", lasting=False)
 @frozen
 class ForgetLeader(TargetedFault):
     """Make a follower forget its leader, so that it grants votes again."""
 
 
-@register("report-unreachable", _GROUP, _RAFT, lasting=False)
+@_register("report-unreachable", "raft-sim", lasting=False)
 @frozen
 class ReportUnreachable(TargetedFault):
     """Report to the leader that a member is unreachable."""
 
 
-@register("add-member", _GROUP, _BOTH, lasting=False)
+@_register("add-member", "raft-sim", "store-sim", "lab", lasting=False)
 @frozen
 class AddMember(TargetedFault):
     """Add a spare member to the group."""
@@ -152,31 +169,31 @@ class AddMember(TargetedFault):
     learner: bool = field(default=False, metadata=about("Add it without a vote."))
 
 
-@register("promote-member", _GROUP, _BOTH, lasting=False)
+@_register("promote-member", "raft-sim", "store-sim", "lab", lasting=False)
 @frozen
 class PromoteMember(TargetedFault):
     """Make a learner a voter."""
 
 
-@register("demote-member", _GROUP, _RAFT, lasting=False)
+@_register("demote-member", "raft-sim", "lab", lasting=False)
 @frozen
 class DemoteMember(TargetedFault):
     """Make a voter a learner."""
 
 
-@register("remove-member", _GROUP, _BOTH, lasting=False)
+@_register("remove-member", "raft-sim", "store-sim", "lab", lasting=False)
 @frozen
 class RemoveMember(TargetedFault):
     """Remove a member from the group."""
 
 
-@register("replace-member", _GROUP, _RAFT, lasting=False)
+@_register("replace-member", "raft-sim", lasting=False)
 @frozen
 class ReplaceMember(TargetedFault):
     """Erase a member's disk, remove the member, and add a spare one."""
 
 
-@register("joint-change", _GROUP, _RAFT, lasting=False)
+@_register("joint-change", "raft-sim", lasting=False)
 @frozen
 class JointChange(TargetedFault):
     """In one configuration change, remove the targets that vote and add the others."""
@@ -186,13 +203,13 @@ class JointChange(TargetedFault):
     )
 
 
-@register("leave-joint", _GROUP, _RAFT, lasting=False)
+@_register("leave-joint", "raft-sim", lasting=False)
 @frozen
 class LeaveJoint(Fault):
     """Ask the leader to leave the joint configuration."""
 
 
-@register("compact", _GROUP, _STORE, lasting=False)
+@_register("compact", "store-sim", lasting=False)
 @frozen
 class Compact(Fault):
     """Compact the store's history."""
@@ -200,49 +217,61 @@ class Compact(Fault):
     keep: int = field(default=0, metadata=about("The number of revisions to keep.", 0, 1e6))
 
 
-@register("defragment", _GROUP, _STORE, lasting=False)
+@_register("defragment", "store-sim", lasting=False)
 @frozen
 class Defragment(TargetedFault):
     """Make a member replace its log with a snapshot."""
 
 
-@register("save-snapshot", _GROUP, _STORE, lasting=False)
+@_register("save-snapshot", "store-sim", lasting=False)
 @frozen
 class SaveSnapshot(TargetedFault):
     """Save a snapshot from a member, and compare it with the history."""
 
 
-@register("power-loss", _GROUP, _RAFT)
+@_register("power-loss", "raft-sim", "lab")
 @frozen
 class PowerLoss(TargetedFault):
     """Stop a member as `kill` does, but let some of its unsynced writes survive."""
 
     kept: float = field(default=0.5, metadata=about("The share of them that survives.", 0, 1))
 
+    def effect(self) -> Effect:
+        return Effect(down=True)
 
-@register("jitter", _GROUP, _RAFT)
+
+@_register("jitter", "raft-sim", "lab")
 @frozen
 class Jitter(Fault):
     """Delay every message at random, so that messages overtake each other."""
 
     delay_s: float = field(metadata=about("The longest delay.", 0, 10))
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(delay_s=(0.0, self.delay_s)))
 
-@register("residual-delay", _GROUP, _RAFT, lasting=False)
+
+@_register("residual-delay", "raft-sim", "lab", lasting=False)
 @frozen
 class ResidualDelay(LinkFault):
     """When the other faults end, delay a link for good; the group must still make progress."""
 
     delay_s: float = field(metadata=about("Seconds added to each message.", 0, 0.03))
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(delay_s=(self.delay_s, self.delay_s)))
 
-@register("residual-cut", _GROUP, _RAFT, lasting=False)
+
+@_register("residual-cut", "raft-sim", "lab", lasting=False)
 @frozen
 class ResidualCut(LinkFault):
     """When the other faults end, cut a link for good; the group must still make progress."""
 
+    def effect(self) -> Effect:
+        return Effect(link=LinkQuality(cut=True))
 
-@register("residual-latency", _GROUP, _RAFT, lasting=False)
+
+@_register("residual-latency", "raft-sim", "lab", lasting=False)
 @frozen
 class ResidualLatency(Fault):
     """When the other faults end, slow every message and write for good."""
@@ -250,7 +279,7 @@ class ResidualLatency(Fault):
     delay_s: float = field(metadata=about("The longest time that one takes.", 0, 0.03))
 
 
-@register("operations", _GROUP, _RAFT, lasting=False)
+@_register("operations", "raft-sim", "lab", lasting=False)
 @frozen
 class Operations(Fault):
     """Set the number of requests that clients make in the run, so that shrinking can lower it."""
@@ -262,7 +291,7 @@ class Operations(Fault):
         return Operations(int(self.count * 0.6)) if self.count else None
 
 
-@register("straggler", _GROUP, _RAFT)
+@_register("straggler", "raft-sim", "lab")
 @frozen
 class Straggler(RandomLinkFault):
     """Deliver some messages much later than the rest."""
@@ -275,8 +304,12 @@ class Straggler(RandomLinkFault):
         default=False, kw_only=True, metadata=about("Deliver them on time as well.")
     )
 
+    def effect(self) -> Effect:
+        late = Stragglers(self.probability, self.delay_s, self.message, self.duplicate)
+        return Effect(link=LinkQuality(stragglers=(late,)))
 
-@register("postpone", _GROUP, ("lab",))
+
+@_register("postpone", "lab")
 @frozen
 class Postpone(LinkFault):
     """Hold back only the messages now in flight; deliver them when healed, even across a cut."""
@@ -289,7 +322,7 @@ class Postpone(LinkFault):
     )
 
 
-@register("setup", _GROUP, ("lab",), lasting=False)
+@_register("setup", "lab", lasting=False)
 @frozen(kw_only=True)
 class RunSetup(Fault):
     """Replace settings for a whole run of the lab; a field that is 0 replaces nothing."""
@@ -315,13 +348,13 @@ class RunSetup(Fault):
     )
 
 
-@register("isolate", _GROUP, _CLUSTER)
+@_register("isolate", "cluster-sim")
 @frozen
 class Isolate(TargetedFault):
     """Cut every link of the target, including those to the simulation's clients."""
 
 
-@register("clock-reset", _GROUP, _CLUSTER)
+@_register("clock-reset", "cluster-sim")
 @frozen
 class ClockReset(TargetedFault):
     """Power a machine off until healed; it comes back with its clock shifted for good."""

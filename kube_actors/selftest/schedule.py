@@ -63,27 +63,19 @@ def entries_of(schedule: Schedule, simulation: str, config: object) -> Sequence[
     return schedule.entries
 
 
-def check_fault(
-    system: str,
-    supported: Collection[str],
-    names: Collection[str],
-    fault: kinds.Fault,
-    *,
-    roles: bool = False,
-) -> None:
+def check_fault(simulation: str, names: Collection[str], fault: kinds.Fault) -> None:
     """Validate a catalogue fault as far as is possible before the run.
 
     Args:
-        system: The simulation's name in error messages.
-        supported: The names of the faults that it supports.
+        simulation: ``store`` or ``cluster``.
         names: Its targets, except pods.
         fault: The fault.
-        roles: Whether it can select by role and by label.
 
     Raises:
         UnsupportedFault, UnknownTarget: The fault could never be injected.
     """
-    kinds.require_supported(fault, supported, system)
+    kinds.require_system(fault, f"{simulation}-sim")
+    system = f"the {simulation} simulation"
     if isinstance(fault, kinds.MisdirectedWrite) and "position" in fault.to_data():
         raise kinds.UnsupportedFault(f"{system} does not support position")
     group = "clock" if isinstance(fault, kinds.ClockReset) else fault.spec.group
@@ -99,7 +91,7 @@ def check_fault(
         matched_groups.append(set[str]())
         for selector in kinds.parse_selectors(text):
             if selector.role or selector.labels is not None:
-                if not roles:
+                if simulation == "store":
                     raise kinds.UnsupportedFault(f"{system} cannot select by role or label")
             elif group != "pod" or not selector.pattern.startswith("pod/"):
                 selected = kinds.select(selector.text, targets, Random(0))

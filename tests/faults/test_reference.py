@@ -8,10 +8,9 @@ import os
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
-from kube_actors import operators, selftest
+from kube_actors import operators
 from kube_actors.cluster.faults import SUPPORTED
-from kube_actors.faults import CATALOGUE, FaultSpec, FieldSpec
-from kube_actors.lab import seeded
+from kube_actors.faults import CATALOGUE, SYSTEMS, FaultSpec, FieldSpec, supported_faults
 from tests.faults.effects.table import FIELDS, OBSERVATIONS, ROWS
 
 PAGE = Path(__file__).parents[2] / "docs" / "fault-reference.md"
@@ -51,11 +50,8 @@ POD_KINDS = {
 
 
 def systems() -> Mapping[str, Collection[str]]:
-    scenarios = {"cluster-sim": "cluster", "store-sim": "store", "raft-sim": "raft-5"}
     return {
-        "cluster": SUPPORTED,
-        **{name: selftest.find_scenario(it).catalogue_faults for name, it in scenarios.items()},
-        "lab": seeded.SUPPORTED,
+        **{system: supported_faults(system) for system in SYSTEMS},
         "operator-test": {each.fault.name for each in operators.FAULTS.values()},
     }
 

@@ -26,8 +26,9 @@ from kube_actors.lab.seeded.calibration import Profile, calibrate
 from kube_actors.lab.seeded.mix import Mix, Rule
 from kube_actors.lab.seeded.nemesis import run_mix
 from kube_actors.lab.seeded.overrides import overrides_of
-from kube_actors.lab.seeded.swarm import ON_REQUEST, SIZES, Swarm, enabled_faults
+from kube_actors.lab.seeded.swarm import SIZES, Swarm, enabled_faults
 from kube_actors.lab.system import Subject
+from kube_actors.simulation.protocol import MEMBERSHIP
 
 PAXOS = load_protocol("multi-paxos")
 PROFILE = Profile(
@@ -97,7 +98,8 @@ def test_excluded_faults_are_generated_only_if_named() -> None:
 
 def test_every_fault_can_be_generated_by_name() -> None:
     setup = Setup(clients=0, duration_s=1)
-    for name in (*enabled_faults(Node, ()), *ON_REQUEST):
+    scheduled = {"residual-delay", "residual-latency", "operations", "setup", *MEMBERSHIP}
+    for name in enabled_faults(Node, {*faults.supported_faults("lab")} - scheduled):
         mix = Swarm(Node, PROFILE, setup, [name], ()).draw_mix(0)
         assert [*run_mix(load_protocol(Node), 0, mix, setup).outcome.evidence.injected] == [name]
 

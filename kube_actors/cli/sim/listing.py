@@ -1,6 +1,7 @@
 """``kube-actors sim list``: the scenarios, their invariants, and the available faults."""
 
 from collections.abc import Mapping
+from typing import Any
 
 import click
 
@@ -47,6 +48,6 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
         _list_verbs(rules["cluster"])
 
 
-def _list_verbs(rules: "Mapping[str, selftest.VerbRule]") -> None:
+def _list_verbs(rules: Mapping[str, Any]) -> None:
     for name, rule in rules.items():
         echo(f"{name:<16} {rule.text}" + (f" ({rule.takes})" if rule.takes else ""))

@@ -1,6 +1,5 @@
 """Per-machine clocks that follow the active clock faults."""
 
-import math
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 
@@ -8,7 +7,7 @@ from kube_actors.actor import Clock
 from kube_actors.actor.loop import STEP_MIN_S
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import machine_of
-from kube_actors.faults import ClockDrift, ClockSkew
+from kube_actors.faults import ClockDrift, Effect
 
 
 class MachineClock(Clock):
@@ -120,11 +119,9 @@ class Clocks:
             for machine in handle.remaining:
                 self._faulty.setdefault(machine, []).append(handle)
         for machine in before | self._faulty:
-            faults = [handle.fault for handle in self._faulty.get(machine, ())]
-            skew_s = sum(each.offset_s for each in faults if isinstance(each, ClockSkew))
-            rate = math.prod(each.rate for each in faults if isinstance(each, ClockDrift))
+            total = Effect.total(handle.effect for handle in self._faulty.get(machine, ()))
             earlier = (handle.fault for handle in before.get(machine, ()))
             keep = any(isinstance(each, ClockDrift) and each.keep_offset for each in earlier)
-            step_s = self._of(machine).set(skew_s, rate, keep_offset=keep)
+            step_s = self._of(machine).set(total.clock_offset_s, total.clock_rate, keep_offset=keep)
             if abs(step_s) >= STEP_MIN_S and not machine.startswith("pod/"):
                 self._stepped(machine)

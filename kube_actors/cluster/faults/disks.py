@@ -4,6 +4,8 @@ Bit rot and disk loss change the stored bytes just before the member next opens 
 store's own checks must find the damage. Healing rebuilds the member, as ``store rebuild`` does.
 """
 
+import errno
+import os
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from random import Random
 from typing import Any
@@ -12,8 +14,7 @@ import anyio
 
 from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.faults import BitRot, DiskFailure, DiskLoss, DiskSlow, Fault, TornWrite
-from kube_actors.faults import DiskFull as FullFault
+from kube_actors.faults import BitRot, DiskLoss, Fault, TornWrite
 from kube_actors.raft import Entry, HardState
 from kube_actors.store import CorruptLog, Disk, DiskFailed, FileDisk, ForeignDisk, MemoryDisk
 from kube_actors.store.disk import (
@@ -54,12 +55,6 @@ class DiskState:
         """Return this disk's active faults that are instances of the fault class ``kind``."""
         return [handle for handle in self.handles if isinstance(handle.fault, kind)]
 
-    def hit(self, kind: type[Fault]) -> bool:
-        """Count an operation for the active faults of a class; return whether there are any."""
-        for handle in (handles := self.having(kind)):
-            handle.affected += 1
-        return bool(handles)
-
     @property
     def is_intact(self) -> bool:
         """True if this store member's Raft log is usable: not lost, damaged or being rebuilt.
@@ -71,29 +66,32 @@ class DiskState:
         identity = self.keeper.load()
         return identity.begun and not (identity.replacing or identity.rebuild or identity.promote)
 
-    def check(self) -> None:
-        """Raise DiskFailed if a ``disk-failure`` fault is active on this disk."""
-        if self.hit(DiskFailure):
-            raise DiskFailed("input/output error (injected fault disk-failure)")
+    def check(self, *, space: bool = False) -> None:
+        """Raise DiskFailed if a fault breaks this disk; with ``space``, DiskFull if it is full."""
+        failing = [handle for handle in self.handles if handle.effect.disk_errno]
+        if causes := [h for h in failing if (h.effect.disk_errno == errno.ENOSPC) is space]:
+            for handle in causes:
+                handle.count()
+            text = os.strerror(causes[0].effect.disk_errno).lower()
+            error = DiskFull if space else DiskFailed
+            raise error(f"{text} (injected fault {causes[0].fault.name})")
 
     async def before_write(self) -> None:
         """Apply the active disk faults to a write: wait if the disk is slow, raise if it is broken.
 
         A full disk raises too.
         """
-        self.hit(DiskSlow)
+        for handle in self.handles:
+            handle.affected += handle.effect.disk_delay_s > 0
         began_s = anyio.current_time()
-        while delay_s := sum(
-            h.fault.delay_s for h in self.handles if isinstance(h.fault, DiskSlow)
-        ):
+        while delay_s := sum(handle.effect.disk_delay_s for handle in self.handles):
             self.changed = self.changed or anyio.Event()
             with anyio.CancelScope(deadline=began_s + delay_s) as scope:
                 await self.changed.wait()
             if scope.cancelled_caught:
                 break
         self.check()
-        if self.hit(FullFault):
-            raise DiskFull("no space left on device (injected fault disk-full)")
+        self.check(space=True)
 
 
 class FaultyDisk:

@@ -36,6 +36,7 @@ class FaultHandle:
     Attributes:
         id: Its number in this cluster, from 1.
         fault: The fault as it was given.
+        effect: The state in which it keeps its targets.
         targets: The names of all that it has hit; for an API fault, the name of its rule.
         remaining: The targets on which it is still in force; ``revive`` and ``resume`` take some.
         groups: The names that each of the fault's selectors matched.
@@ -62,6 +63,7 @@ class FaultHandle:
     ) -> None:
         self.id = number
         self.fault = fault
+        self.effect = fault.effect()
         self.groups = groups
         self.peers = peers
         self.targets = tuple(dict.fromkeys(name for group in groups for name in group))

@@ -23,7 +23,7 @@ from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.links import Links
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.operations import OPERATIONS, Operations
-from kube_actors.cluster.faults.pods import Pods, cached, extend_to
+from kube_actors.cluster.faults.pods import Pods, cached, counts_pods, extend_to
 from kube_actors.cluster.faults.probes import ScriptedProbes
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
@@ -41,7 +41,6 @@ from kube_actors.faults import (
     LinkFault,
     OomKill,
     Partition,
-    Pause,
     PodFailure,
     RolloutRestart,
     Selector,
@@ -49,11 +48,10 @@ from kube_actors.faults import (
     TargetedFault,
     TornWrite,
     UnknownTarget,
-    Unready,
     UnsupportedFault,
     check_duration,
     parse_selectors,
-    require_supported,
+    require_system,
     select,
 )
 from kube_actors.raft import MAJORITY
@@ -64,7 +62,7 @@ _RECENT_MAX: Final = 8
 _EXTENSIONS: Final = "apiextensions.k8s.io"
 
 SUPPORTED: Final = BUILTIN_FAULTS
-"""The faults that a cluster supports: the built-in ones, and no extension of the catalogue."""
+"""The built-in faults that a cluster supports."""
 
 
 class Injector:
@@ -183,7 +181,7 @@ class Injector:
         fault = ApiRule(fault) if isinstance(fault, FaultRule) else fault
         if not isinstance(fault, Fault):
             raise TypeError(f"expected a fault such as Kill('master/1'), not {fault!r}")
-        require_supported(fault, SUPPORTED, "a cluster")
+        require_system(fault, "cluster")
         check_duration(fault, for_s)
         if isinstance(fault, ApiRule):
             handle = self._rules[self._api.add(fault.rule)[0]]
@@ -336,7 +334,7 @@ class Injector:
             return "its disk is neither a MemoryDisk nor a FileDisk"
         if spec.group == "process" and not self._is_supervised(name):
             return "it has no supervisor"
-        if isinstance(fault, Pause) and name in self.machines and self.machines[name].uses_cri:
+        if fault.effect().paused and name in self.machines and self.machines[name].uses_cri:
             return "it uses a CRI runtime, which cannot pause its pods"
         if isinstance(fault, Crash) and not self._is_running(name):
             return "it is not running"
@@ -410,7 +408,7 @@ class Injector:
                 f"it cannot reach {', '.join(scripted)}: a scripted pod runs no code; "
                 "give its image a coroutine or a PythonImage"
             )
-        if fault.spec.group in ("process", "clock") or isinstance(fault, Unready | PodFailure):
+        if fault.spec.group in ("process", "clock") or counts_pods(handle):
             handle.affected = len(handle.targets) - len(scripted)
 
     def _check_effect(self, handle: FaultHandle) -> None:

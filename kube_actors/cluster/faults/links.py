@@ -13,13 +13,14 @@ from kube_actors.faults import LinkEnd, covers, link_between
 _HEALTH_CHECK_S: Final = 6.0
 """When a load balancer gives up on a silent API server: after three checks, 2 s apart."""
 _CAUSES: Final = {
-    "cut": "partition",
-    "dropped": "loss",
-    "delayed": "delay",
+    "cut": "cut",
+    "dropped": "drop",
+    "delayed": "delay_s",
     "duplicated": "duplicate",
     "reordered": "reorder",
     "corrupted": "corrupt",
 }
+"""The field of ``LinkQuality`` behind each thing that happens to a message."""
 
 
 class Links:
@@ -65,7 +66,7 @@ class Links:
             causes = self._causes[source, target, effect] = [
                 handle
                 for handle in self._active
-                if handle.fault.name == _CAUSES[effect]
+                if getattr(handle.effect.link, _CAUSES[effect], 0) not in (0, (0, 0))
                 and covers(handle, link_end(source), link_end(target))
             ]
         for handle in causes:

@@ -2,8 +2,8 @@
 
 import logging
 import re
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
 
 import kube_actors.faults as kinds
 from kube_actors.actor import MemoryNetwork, Supervisor, log_event
@@ -13,7 +13,15 @@ from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import Injector
 from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
-from kube_actors.faults import Direction, FaultHit, FaultRule, Target, UnknownTarget, select
+from kube_actors.faults import (
+    Direction,
+    FaultHit,
+    FaultRule,
+    Target,
+    UnknownTarget,
+    select,
+    supported_faults,
+)
 from kube_actors.serialization import in_unit
 
 _log = logging.getLogger(__name__)
@@ -36,6 +44,19 @@ class Faults(Injector):
     def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         super().__init__(root, network, api)
         self._settings: dict[tuple[str, tuple[str, ...]], FaultHandle] = {}
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Callable[..., FaultHandle]:
+            """Give each further fault of the catalogue a method, with its class's arguments."""
+            spec = kinds.CATALOGUE.get(name.replace("_", "-"))
+            if spec is None or spec.group == "api" or spec.name not in supported_faults("cluster"):
+                raise AttributeError(f"'Faults' has no attribute {name!r}", name=name, obj=self)
+
+            def inject(target: Targets, *values: Any, for_s: Any = None, **fields: Any) -> Any:
+                return self.inject(spec.fault_class(target, *values, **fields), for_s)
+
+            return inject
 
     # Processes
 
@@ -472,8 +493,7 @@ class Faults(Injector):
         Both are names of machines or actors.
         """
         cut, quality = link_state(self._of_group("network"), one, other)
-        lost = quality.drop + quality.corrupt - quality.drop * quality.corrupt
-        return (1.0, 0.0) if cut else (lost, sum(quality.delay_s) / 2)
+        return (1.0, 0.0) if cut else (quality.loss, sum(quality.delay_s) / 2)
 
     def crash_loops(self, count: int) -> dict[str, str]:
         """Return the last error of each actor that has crashed at least ``count`` times.

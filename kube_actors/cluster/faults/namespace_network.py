@@ -94,7 +94,7 @@ class RealNetworkFaults:
         await holds.aclose()
         if not all(isinstance(handle.fault, Partition | Delay) for handle in active):
             holds.enter_context(real_time_only("a network fault makes TCP retransmit at random"))
-        links_changed(is_cut=bool(off) or any(isinstance(h.fault, Partition) for h in active))
+        links_changed(is_cut=bool(off) or any(h.effect.link and h.effect.link.cut for h in active))
 
     def _namespaces(self) -> set[_Namespace]:
         nodes = self._nodes.values()

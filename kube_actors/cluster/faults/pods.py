@@ -12,24 +12,21 @@ from kube_actors.cluster.faults.real_pods import real_pod_obstacle
 from kube_actors.faults import (
     ContainerExit,
     ContainerFault,
+    Effect,
     Fault,
     IoFault,
     LinkFault,
     OomKill,
     PodFailure,
     PodKill,
-    PullFailure,
-    SlowStart,
     Target,
     TargetedFault,
-    Unready,
     parse_selectors,
 )
 from kube_actors.node import PodCondition
 from kube_actors.node.runtimes import ContainerState
 
 _KILLED = 137
-_UNTIL_HEALED_S = 1e9
 
 
 def cached(machines: Mapping[str, Machine], plural: str, group: str = "") -> Iterator[Entry]:
@@ -140,20 +137,19 @@ class Pods:
     def _condition(self, namespace: str, name: str, labels: Mapping[str, str]) -> PodCondition:
         pod = Target(f"pod/{namespace}/{name}", labels)
         handles = [handle for handle in self._active if _follow(handle, pod)]
-        faults = [handle.fault for handle in handles]
-        delay_s = sum(fault.delay_s for fault in faults if isinstance(fault, SlowStart))
-        has_failed = any(isinstance(fault, PodFailure) for fault in faults)
-        return PodCondition(
-            unready=tuple(each.container for each in faults if isinstance(each, Unready)),
-            start_delay_s=_UNTIL_HEALED_S if has_failed else delay_s,
-            pull_fails=any(isinstance(each, PullFailure) for each in faults),
-            count=partial(_count, handles),
-        )
+        total, count = Effect.total(handle.effect for handle in handles), partial(_count, handles)
+        return PodCondition(total.unready, total.start_delay_s, total.pull_fails, count)
 
 
-def _count(handles: Iterable[FaultHandle], name: str) -> None:
+def counts_pods(handle: FaultHandle) -> bool:
+    """Test whether a fault affects a pod as soon as it matches, and not at a start or a pull."""
+    return bool(handle.effect.unready) or isinstance(handle.fault, PodFailure)
+
+
+def _count(handles: Iterable[FaultHandle], event: str) -> None:
     for handle in handles:
-        handle.affected += handle.fault.name == name
+        cause = handle.effect.pull_fails if event == "pull-failure" else handle.effect.start_delay_s
+        handle.affected += bool(cause) and not counts_pods(handle)
 
 
 def _follow(handle: FaultHandle, pod: Target) -> bool:
@@ -165,7 +161,7 @@ def _follow(handle: FaultHandle, pod: Target) -> bool:
     if not any(not each.count and each.matches(pod) for each in selectors):
         return False
     handle.targets = handle.remaining = (*handle.targets, pod.name)
-    handle.affected += isinstance(handle.fault, Unready | PodFailure)
+    handle.affected += counts_pods(handle)
     return True
 
 

@@ -6,7 +6,6 @@ from typing import Any, Final
 from kube_actors.actor import Address, MemoryNetwork
 from kube_actors.api import Object
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.faults import Pause
 
 _SYN_RETRY_S: Final = 1.0
 _RETRANSMIT_S: Final = 0.2
@@ -35,7 +34,7 @@ class ScriptedProbes:
         name, node = _target_name(pod), pod["spec"]["nodeName"]
         # The kernel completes a handshake even for a paused process.
         only_connects = "tcpSocket" in action
-        pauses = (handle for handle in self.handles if isinstance(handle.fault, Pause))
+        pauses = (handle for handle in self.handles if handle.effect.paused)
         if not only_connects and any(name in handle.remaining for handle in pauses):
             return True
         if "exec" in action:
@@ -61,5 +60,5 @@ def _target_name(pod: Object) -> str:
 
 
 def _can_fail_probes(handle: FaultHandle) -> bool:
-    is_relevant = isinstance(handle.fault, Pause) or handle.fault.spec.group == "network"
+    is_relevant = handle.effect.paused or handle.fault.spec.group == "network"
     return is_relevant and any(name.startswith("pod/") for name in handle.targets + handle.peers)

@@ -8,7 +8,7 @@ from kube_actors.actor import ActorSystem, Supervisor
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, machine_of, owners
 from kube_actors.cluster.faults.real_pods import cut_power, pause_real_pods
-from kube_actors.faults import Fault, Kill, Pause, Shutdown
+from kube_actors.faults import Shutdown
 from kube_actors.node.runtimes import RunsPrograms
 
 
@@ -79,8 +79,9 @@ class Processes:
         """Kill, pause, shut down or restart actors and machines to reflect the active faults."""
         handles = list(active)
         paused_before, shut_before = self._paused, self._shut_down
-        self._killed, self._paused = _targets(handles, Kill), _targets(handles, Pause)
-        self._shut_down = _targets(handles, Shutdown)
+        self._killed = _targets(handle for handle in handles if handle.effect.down)
+        self._paused = _targets(handle for handle in handles if handle.effect.paused)
+        self._shut_down = _targets(h for h in handles if isinstance(h.fault, Shutdown))
         for name in self._shut_down:
             shut_down = self._machines[name].shut_down if name in self._machines else None
             if name not in shut_before and shut_down and self.is_running(name):
@@ -156,6 +157,5 @@ class Processes:
             self._pause_actor(supervisor, address, True)
 
 
-def _targets(handles: Iterable[FaultHandle], kind: type[Fault]) -> dict[str, None]:
-    chosen = (handle for handle in handles if isinstance(handle.fault, kind))
-    return dict.fromkeys(name for handle in chosen for name in handle.remaining)
+def _targets(handles: Iterable[FaultHandle]) -> dict[str, None]:
+    return dict.fromkeys(name for handle in handles for name in handle.remaining)

@@ -10,7 +10,7 @@ from kube_actors.api.storage import DISK_PROVISIONER
 from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
-from kube_actors.faults import ClockSkew, Fault, Pause
+from kube_actors.faults import Effect, Fault
 from kube_actors.host import is_skipping, shifting_obstacle
 from kube_actors.node.runtimes import HaltsProcesses
 
@@ -22,7 +22,7 @@ def real_pod_obstacle(fault: Fault, pod: Object, machine: Machine) -> str:
     group, instead = fault.spec.group, f"target {machine.name} instead"
     if group == "pod":
         return ""
-    if isinstance(fault, Pause):
+    if fault.effect().paused:
         if machine.uses_cri:
             return "its node uses a CRI runtime, which cannot pause pods"
         if _processes(machine) is None:
@@ -76,8 +76,8 @@ def skew_real_pods(
         names = (node, f"pod/{pod}")
         if is_skipping():
             return sum(map(clocks.offset_s, names)), math.prod(map(clocks.rate, names))
-        faults = (handle.fault for handle in active for name in names if name in handle.remaining)
-        return sum(fault.offset_s for fault in faults if isinstance(fault, ClockSkew)), 1.0
+        effects = (handle.effect for handle in active for name in names if name in handle.remaining)
+        return Effect.total(effects).clock_offset_s, 1.0
 
     def warn(text: str) -> None:
         for handle in active:
@@ -92,7 +92,7 @@ def skew_real_pods(
 def _clock_obstacle(fault: Fault, machine: Machine) -> str:
     if _processes(machine) is None:
         return "its node uses a CRI runtime, is down, or runs in another process"
-    if isinstance(fault, ClockSkew) or is_skipping():
+    if fault.effect().clock_rate == 1 or is_skipping():
         return shifting_obstacle()
     return "it is a real pod, whose clock drifts only on skipped time"
 

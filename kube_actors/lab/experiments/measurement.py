@@ -147,7 +147,7 @@ class _Meter(Watcher):
         run once an election has been timed.
         """
         simulation = self._simulation
-        links = self._simulation.links.items()
+        links = simulation.network.links.items()
         if simulation.now_s > self._point.setup.duration_s:
             return
         self._elections.observe(

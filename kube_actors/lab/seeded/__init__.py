@@ -7,19 +7,17 @@ process. A ``Watcher`` sees every event of a run.
 
 from kube_actors.lab.seeded.campaign import Counterexample, Summary, run_seeds
 from kube_actors.lab.seeded.clients import Operation
-from kube_actors.lab.seeded.injector import SUPPORTED, check_fault
 from kube_actors.lab.seeded.overrides import faults_of
 from kube_actors.lab.seeded.recorder import Replay, check_determinism, replay
 from kube_actors.lab.seeded.schedules import GENERATED, random_schedule
 from kube_actors.lab.seeded.setup import ROUTES, Setup
 from kube_actors.lab.seeded.shrinker import shrink
-from kube_actors.lab.seeded.simulator import Outcome, Simulation, simulate
+from kube_actors.lab.seeded.simulator import Outcome, Simulation, check_fault, simulate
 from kube_actors.simulation.protocol import Packet, Watcher
 
 __all__ = [
     "GENERATED",
     "ROUTES",
-    "SUPPORTED",
     "Counterexample",
     "Operation",
     "Outcome",

@@ -13,7 +13,7 @@ from attrs import Factory, frozen
 
 from kube_actors import faults
 from kube_actors.campaign import State
-from kube_actors.consensus import Effects, Protocol, Status
+from kube_actors.consensus import Effects, LabError, Protocol, Status
 from kube_actors.faults import Entry, Schedule
 from kube_actors.lab.seeded.abstraction import Abstraction
 from kube_actors.lab.seeded.adversary import Adversary
@@ -324,5 +324,7 @@ def _draw_fault(
         "ticks": (min(math.ceil(100 * timeout_s), 1000),),
     }
     spec = faults.CATALOGUE[name]
+    for field in (field for field in spec.fields if field.required and field.name not in choices):
+        raise LabError(f"cannot draw the {field.name} of {name}: give it a default, or a schedule")
     fields = (field.name for field in spec.fields if field.name in choices)
-    return spec.fault_class(**{field: random.choice(choices[field]) for field in fields})
+    return spec.fault_class(**{key: random.choice(choices[key]) for key in fields})

@@ -19,23 +19,32 @@ from kube_actors.consensus import (
     locate,
 )
 from kube_actors.faults import (
+    Entry,
     Evidence,
-    Operations,
     RunSetup,
     Schedule,
+    UnknownTarget,
+    UnsupportedFault,
+    require_system,
 )
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.guards import handler_watchdog
 from kube_actors.lab.seeded.checkers import Agreement, check_invariant
 from kube_actors.lab.seeded.clients import Clients, Operation
-from kube_actors.lab.seeded.injector import LabInjector, check_fault
 from kube_actors.lab.seeded.overrides import NO_OVERRIDES, apply_overrides, overrides_of
 from kube_actors.lab.seeded.setup import Setup
 from kube_actors.lab.seeded.stalls import describe_stall
-from kube_actors.simulation.protocol import MEMBERSHIP, Disk, Host, LinkState, Simulator, Watcher
+from kube_actors.simulation.protocol import (
+    MEMBERSHIP,
+    Disk,
+    Host,
+    Injector,
+    Runner,
+    Targets,
+    TimeStalled,
+    Watcher,
+)
 
-_BURST_MAX: Final = 200_000
-_BURST_S: Final = 0.1
 ATTEMPTS_PER_NODE: Final = 20
 """So many requests fail by chance once in 10^9 runs, if only one node can serve them."""
 _NUMBER: Final = (int, float)
@@ -89,7 +98,25 @@ def simulate(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) ->
     return simulation.run(schedule)
 
 
-class Simulation(Simulator):
+def _targets(setup: Setup) -> Targets:
+    """Name the nodes as a cluster's masters too, so that a schedule for a cluster runs here."""
+    return Targets(("node", "master", "store"), setup.ids, regions=setup.regions)
+
+
+def check_fault(entry: Entry, setup: Setup) -> None:
+    """Raise LabError if the lab does not support a fault, or one of its targets cannot exist."""
+    try:
+        require_system(entry.fault, "lab")
+        _targets(setup).resolve(entry, 1, Random(0))
+    except UnsupportedFault as error:
+        raise LabError(str(error)) from error
+    except UnknownTarget as error:
+        problem = str(error).partition(": choose from")[0]
+        names = f"node/1 to node/{setup.nodes}, leader and follower"
+        raise LabError(f"{entry}: {problem}; the targets are {names}") from error
+
+
+class Simulation(Runner):
     """One simulated run of a protocol; ``simulate`` validates its arguments.
 
     Attributes:
@@ -112,7 +139,7 @@ class Simulation(Simulator):
         self.network.ordered = setup.ordered
         self.node_random = Random(3 * seed)
         self.steps = 0
-        self.injector = LabInjector(self, setup)
+        self.injector = Injector(self, _targets(setup), self.random)
         self._overrides = overrides
         self._agreement = Agreement()
         self._nodes: list[Node] = []
@@ -127,18 +154,18 @@ class Simulation(Simulator):
 
     def run(self, schedule: Schedule, watcher: Watcher | None = None) -> Outcome:
         """Run to the end, or to the first violation. Raises LabError."""
+        node = self.protocol.node
+        for entry in schedule.entries:
+            if isinstance(entry.fault, RunSetup) and entry.fault != self._overrides:
+                raise LabError(f"{entry}: only `lab run` takes a setup entry, so remove it")
+            if entry.fault.name in MEMBERSHIP and node.on_membership is Node.on_membership:
+                raise LabError(f"{entry}: {node.__name__} has no handler on_membership")
         self.watch(watcher)
-        self._plan(schedule)
-        self._clients = Clients(self, self.setup, self._client_random, self.protocol.node)
         try:
-            self._run_events()
-            stall = self._check_liveness()
-            if self.end_s >= self.setup.duration_s and not (self.active or stall):
-                self.end_s += self._clients.begin_final_reads()
-                self._run_events()
-            violation = (self._clients.check() if self.setup.check else None) or stall
-        except InvariantViolation as error:
-            violation = error.violation
+            with handler_watchdog(node):
+                violation = self.execute(schedule)
+        except TimeStalled as error:
+            raise LabError(f"{locate(self._last_handler)}: {error}") from None
         statuses = {
             number: evolve(host.status, log=tuple(host.status.log))
             for number, host in self.hosts.items()
@@ -148,16 +175,9 @@ class Simulation(Simulator):
             self._evidence.checked.add("agreement")
         if self.setup.check and operations:
             self._evidence.checked.add(self._clients.checked)
-        fates = self.network.fates
-        self._evidence.affected["messages dropped"] += fates["lost"] + fates["cut"]
         return Outcome(
             violation, operations, statuses, self.network.messages, self.steps, self._evidence
         )
-
-    @property
-    def links(self) -> dict[tuple[int, int], LinkState]:
-        """The state of each link that a fault affects, by source and target."""
-        return self.network.links
 
     @property
     def functions(self) -> Sequence[str]:
@@ -188,33 +208,18 @@ class Simulation(Simulator):
         """Return the client that sent a request."""
         return self._clients.operations[request.id - 1].client
 
-    def _plan(self, schedule: Schedule) -> None:
-        """Schedule the faults and the nodes' start, and read the request limit. Raises LabError."""
-        self._requests_max = math.inf
-        for entry in schedule.entries:
-            fault = entry.fault
-            node = self.protocol.node
-            if isinstance(fault, Operations):
-                self._requests_max = fault.count
-            elif isinstance(fault, RunSetup) and fault != self._overrides:
-                raise LabError(f"{entry}: only `lab run` takes a setup entry, so remove it")
-            elif fault.name in MEMBERSHIP and node.on_membership is Node.on_membership:
-                raise LabError(f"{entry}: {node.__name__} has no handler on_membership")
-        self.injector.plan(schedule)
+    def begin(self, requests: int | None) -> None:
+        """Start the nodes and the clients."""
+        self._requests_max = math.inf if requests is None else requests
         self.after(0, self.update_nodes, self.hosts)
+        self._clients = Clients(self, self.setup, self._client_random, self.protocol.node)
 
-    def _run_events(self) -> None:
-        """Run until ``end_s``. Raises LabError if a handler hangs or simulated time stalls."""
-        since_s = self.now_s
-        with handler_watchdog(self.protocol.node):
-            while not self.run_events(_BURST_MAX):
-                if self.now_s - since_s < _BURST_S:
-                    raise LabError(
-                        f"{locate(self._last_handler)}: {_BURST_MAX:,} events in less than "
-                        f"{_BURST_S} simulated seconds: do timers or messages cause each other "
-                        "without end, or is every latency 0?"
-                    )
-                since_s = self.now_s
+    def finish(self) -> Violation | None:
+        """Check liveness, make the final reads, and check the clients' history."""
+        stall = self._check_liveness()
+        if self.end_s >= self.setup.duration_s and not (self.active or stall):
+            self.advance(self.end_s + self._clients.begin_final_reads())
+        return (self._clients.check() if self.setup.check else None) or stall
 
     def _check_liveness(self) -> Violation | None:
         """Extend a run whose faults have ended, until the group has recovered or is found stuck."""
@@ -247,8 +252,7 @@ class Simulation(Simulator):
                 return Violation(
                     "progress", f"{text}, of {attempts:,} sent\n{details}", self.end_s, self.steps
                 )
-            self.end_s += max(recovery_s / 100, (self.end_s - healed_s) / 10)
-            self._run_events()
+            self.advance(self.end_s + max(recovery_s / 100, (self.end_s - healed_s) / 10))
         return None
 
     def _check_catch_up(self, committed: int) -> Violation | None:
@@ -287,8 +291,7 @@ class Simulation(Simulator):
                     f"{describe_stall(self, (since_s + self.end_s) / 2, node)}"
                 )
                 return Violation("catch-up", text, self.end_s, self.steps, f"node/{node}")
-            self.end_s += max(recovery_s / 400, (self.end_s - began_s) / 10)
-            self._run_events()
+            self.advance(self.end_s + max(recovery_s / 400, (self.end_s - began_s) / 10))
         return None
 
     def _violated(self, invariant: str, text: str, host: Host) -> InvariantViolation:

@@ -12,8 +12,8 @@ from attrs import evolve, frozen
 from kube_actors.campaign import Recording
 from kube_actors.cluster import ClusterConfig
 from kube_actors.cluster.protocol import choose_protocol
-from kube_actors.faults import Schedule
-from kube_actors.selftest.cluster.faults import SUPPORTED, Shape, draw_schedule
+from kube_actors.faults import Schedule, supported_faults
+from kube_actors.selftest.cluster.faults import Shape, draw_schedule
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.workloads import (
     apply_concurrently,
@@ -40,7 +40,7 @@ class ClusterScenario:
     plan: Plan
     backend: str = "asyncio"
     until: tuple[str, ...] = ()
-    catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
+    catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("cluster-sim")
 
     def on_protocol(self, source: str) -> "ClusterScenario":
         """Return this scenario with a protocol under the store. Raises InvalidConfig."""

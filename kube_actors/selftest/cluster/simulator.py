@@ -40,7 +40,6 @@ from kube_actors.selftest.cluster.clients import (
 )
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.selftest.cluster.faults import (
-    SUPPORTED,
     ClockHistory,
     ClusterInjector,
     Shape,
@@ -126,7 +125,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         shape = self.plan.shape
         schedule = draw_schedule(seed, shape) if schedule is None else schedule
         names = (*shape.targets, "client")
-        check = partial(check_fault, "the cluster simulation", SUPPORTED, names, roles=True)
+        check = partial(check_fault, "cluster", names)
         check_schedule(schedule, check, shape.faults_s)
         self._entries = entries_of(schedule, "cluster", shape)
         ClusterRun.__init__(self, seed, backend=backend)

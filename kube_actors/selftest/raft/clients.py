@@ -28,8 +28,6 @@ class Clients:
         ledger: Ledger,
         operations: dict[bytes, Operation],
         members: Mapping[int, SimulatedMember],
-        *,
-        limit: int,
     ) -> None:
         self.swarm = swarm
         self.random = simulator.random.random
@@ -37,7 +35,6 @@ class Clients:
         self.ledger = ledger
         self.operations = operations
         self.members: Sequence[SimulatedMember] = list(members.values())
-        self.limit = limit
         self.poll_s = swarm.timeout_us / 4e6  # A quarter of the timeout.
         self.history: list[Operation] = []
         self.last_client = 0
@@ -49,8 +46,9 @@ class Clients:
         """The simulated time in the unit of the history."""
         return round(self.simulator.now_s * 1e6)
 
-    def start(self) -> None:
-        """Schedule every client's first request after a random think time."""
+    def start(self, limit: int) -> None:
+        """Schedule every client's first request after a random think time; ``limit`` in all."""
+        self.limit = limit
         for _ in range(min(self.swarm.clients, self.limit)):
             self.last_client += 1
             self._schedule_next_request(self.last_client)

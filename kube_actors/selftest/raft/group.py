@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from random import Random
 
+from kube_actors.links import LinkQuality
 from kube_actors.selftest.raft.admin import Administrator
 from kube_actors.selftest.raft.budget import Budget
 from kube_actors.selftest.raft.checkers import Ledger
@@ -12,7 +13,7 @@ from kube_actors.selftest.raft.recorder import Recorder
 from kube_actors.selftest.raft.registers import ALL_SESSIONS, Operation, Registers
 from kube_actors.selftest.raft.swarm import SwarmConfig
 from kube_actors.selftest.raft.wal import WriteAheadLog
-from kube_actors.simulation.protocol import CorruptDisk, Effects, Host, LinkState, Simulator
+from kube_actors.simulation.protocol import CorruptDisk, Effects, Host, Runner
 
 
 def uniform_latency(low_us: int, high_us: int) -> Callable[..., float]:
@@ -22,15 +23,13 @@ def uniform_latency(low_us: int, high_us: int) -> Callable[..., float]:
     return lambda random, source, target=0: low_s + span_s * random.random()
 
 
-class SimulatedGroup(Simulator):
-    """The members and clients of a group; ``requests`` is the number of client requests."""
+class SimulatedGroup(Runner):
+    """The members and clients of a group, with the checker's ledger and the fault budget."""
 
     def __init__(
         self,
         random: Random,
         swarm: SwarmConfig,
-        *,
-        requests: int,
         member_type: type[SimulatedMember],
         recorder: Recorder | None,
     ) -> None:
@@ -41,7 +40,9 @@ class SimulatedGroup(Simulator):
         link_s = uniform_latency(*swarm.delay_us)
         disk_s = uniform_latency(*swarm.disk_us)
         super().__init__(logs, random, link_s, disk_s)
-        self.network.baseline = LinkState(swarm.loss, swarm.duplicate)
+        if swarm.loss or swarm.duplicate:
+            self.network.baseline = LinkQuality(swarm.loss, duplicate=swarm.duplicate)
+        self.end_s = swarm.faults_s
         self.swarm = swarm
         self.recorder = recorder
         self.healed = False
@@ -59,7 +60,7 @@ class SimulatedGroup(Simulator):
             host.backlog_max = swarm.inbox_max
         self.budget = Budget(self.members, self.ledger, lambda: self.now_s)
         self.administrator = Administrator(self, self.members, self.budget)
-        self.clients = Clients(self, swarm, self.ledger, operations, self.members, limit=requests)
+        self.clients = Clients(self, swarm, self.ledger, operations, self.members)
         if recorder is not None:
             recorder.attach(self)
 

@@ -12,8 +12,8 @@ from typing import ClassVar, Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Finding, Recording, describe_exception
-from kube_actors.faults import Entry, Schedule
-from kube_actors.invariants import InvariantViolation, Violation
+from kube_actors.faults import Entry, Schedule, supported_faults
+from kube_actors.invariants import Violation
 from kube_actors.raft import QuorumSystem
 from kube_actors.selftest.raft.checkers import INVARIANTS
 from kube_actors.selftest.raft.faults import (
@@ -23,7 +23,6 @@ from kube_actors.selftest.raft.faults import (
     NETWORK,
     PROCESS,
     STORAGE,
-    SUPPORTED,
     check_fault,
     concurrent_changes,
     crash_loop,
@@ -75,7 +74,7 @@ class RaftScenario:
     draw: Callable[[Random], SwarmConfig]
     draw_faults: DrawSchedule
     member_type: type[SimulatedMember] | None = None
-    catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
+    catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("raft-sim")
 
     def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
         """Generate the configuration and the faults of a seed."""
@@ -104,17 +103,13 @@ class RaftScenario:
             check_schedule(schedule, partial(check_fault, swarm), swarm.faults_s)
             run_schedule = schedule
         recorder = Recorder(recording) if recording is not None else None
-        simulation = RaftSimulation(
+        group = RaftSimulation(
             seed, swarm, run_schedule, member_type=self.member_type, recorder=recorder
         )
-        violation: Violation | None = None
         try:
-            simulation.run()
-        except InvariantViolation as error:
-            violation = error.violation
+            violation = group.execute(group.schedule)
         except Exception as error:
             violation = Violation("crash", describe_exception(error))
-        group = simulation.group
         findings = []
         if recorder is not None:
             recorder.finish(group.clients.history)
@@ -128,7 +123,7 @@ class RaftScenario:
                 recording.violation(step, now_s, "", violation.invariant, violation.text)
         group.coverage["message lost"] = group.network.fates["lost"]
         group.coverage["message repeated"] = group.network.fates["duplicated"]
-        outcome = simulation.outcome()
+        outcome = group.outcome()
         return Run(
             self.name,
             seed,
@@ -139,7 +134,7 @@ class RaftScenario:
             run_schedule,
             group.budget.describe(),
             tuple(group.coverage.items()),
-            evolve(simulation.injector.evidence, checked=set(INVARIANTS)),
+            evolve(group.injector.evidence, checked=set(INVARIANTS)),
         )
 
 

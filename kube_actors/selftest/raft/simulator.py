@@ -9,7 +9,8 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from kube_actors.faults import Operations, Schedule
+from kube_actors.faults import Schedule
+from kube_actors.invariants import InvariantViolation
 from kube_actors.selftest.raft.checkers import check_history, check_linearizable
 from kube_actors.selftest.raft.faults import RaftInjector
 from kube_actors.selftest.raft.group import SimulatedGroup
@@ -36,10 +37,11 @@ class Outcome:
     digest: int
 
 
-class RaftSimulation:
+class RaftSimulation(SimulatedGroup):
     """One run of a Raft group; ``member_type`` is the members' class, ``recorder`` records it."""
 
     member_type: ClassVar[type[SimulatedMember]] = SimulatedMember
+    injector: RaftInjector
 
     def __init__(
         self,
@@ -50,61 +52,52 @@ class RaftSimulation:
         member_type: type[SimulatedMember] | None = None,
         recorder: Recorder | None = None,
     ) -> None:
+        super().__init__(Random(seed), swarm, member_type or self.member_type, recorder)
         self.seed = seed
-        self.swarm = swarm
-        self.recorder = recorder
-        scheduled = entries_of(schedule, "raft", swarm)
-        counts = (entry.fault.count for entry in scheduled if isinstance(entry.fault, Operations))
-        self.group = SimulatedGroup(
-            Random(seed),
-            swarm,
-            requests=next(counts, swarm.operations),
-            member_type=member_type or self.member_type,
-            recorder=recorder,
-        )
-        self.group.network.keeps_history = any(
-            entry.fault.name == "redeliver" for entry in scheduled
-        )
-        self.injector = RaftInjector(self.group, scheduled, seed)
+        entries = entries_of(schedule, "raft", swarm)
+        self.schedule = Schedule(entries) if schedule.has_verbs else schedule
+        self.network.keeps_history = any(entry.fault.name == "redeliver" for entry in entries)
+        self.injector = RaftInjector(self, seed)
 
     def run(self) -> Outcome:
         """Run the faulty phase and then the healed one. Raises InvariantViolation."""
-        group = self.group
-        for host in group.hosts.values():
-            group.start(host)
-        group.clients.start()
-        if self.swarm.rebuild:
-            group.after(5 * TICK_S, self._reconcile_members)
-        group.run_until(self.swarm.faults_s)
-        self.heal()
-        run_liveness(group)
-        check_history(group.ledger, group.clients.history)
-        if self.recorder is not None or self.seed % CHECKED_EVERY == 0:
-            check_linearizable(group.clients.history, group.ledger.executed)
+        if violation := self.execute(self.schedule):
+            raise InvariantViolation(violation)
         return self.outcome()
+
+    def begin(self, requests: int | None) -> None:
+        """Start the members and the clients."""
+        for host in self.hosts.values():
+            self.start(host)
+        self.clients.start(self.swarm.operations if requests is None else requests)
+        if self.swarm.rebuild:
+            self.after(5 * TICK_S, self._reconcile_members)
+
+    def finish(self) -> None:
+        """Stop the clients and the faults, and check the recovery. Raises InvariantViolation."""
+        self.now_s = self.end_s
+        self.clients.stopped = True
+        self.injector.heal()
+        self.advance(self.now_s)
+        run_liveness(self)
+        check_history(self.ledger, self.clients.history)
+        if self.recorder is not None or self.seed % CHECKED_EVERY == 0:
+            check_linearizable(self.clients.history, self.ledger.executed)
 
     def outcome(self) -> Outcome:
         """Return the statistics and digest of the run so far."""
-        group = self.group
-        ledger = self.group.ledger
+        ledger = self.ledger
         return Outcome(
-            steps=group.events,
-            simulated_us=group.clients.now_us,
+            steps=self.events,
+            simulated_us=self.clients.now_us,
             terms=max(ledger.leaders, default=0),
             chosen=ledger.last_chosen,
-            answered=sum(operation.outcome == "ok" for operation in group.clients.history),
-            withheld=sum(count for count, _ in group.budget.withheld.values()),
-            digest=hash((group.checksum, ledger.digests[-1], ledger.last_chosen)),
+            answered=sum(operation.outcome == "ok" for operation in self.clients.history),
+            withheld=sum(count for count, _ in self.budget.withheld.values()),
+            digest=hash((self.checksum, ledger.digests[-1], ledger.last_chosen)),
         )
 
-    def heal(self) -> None:
-        """Stop the clients and the faults, and restart the members that can start."""
-        self.group.clients.stopped = True
-        self.injector.heal()
-        self.group.run_until(self.group.now_s)
-
     def _reconcile_members(self) -> None:
-        group = self.group
-        group.administrator.leaves_joint = group.healed
-        group.administrator.reconcile()
-        group.after(5 * TICK_S, self._reconcile_members)
+        self.administrator.leaves_joint = self.healed
+        self.administrator.reconcile()
+        self.after(5 * TICK_S, self._reconcile_members)

@@ -8,7 +8,7 @@ from typing import ClassVar, Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
-from kube_actors.faults import Schedule
+from kube_actors.faults import Schedule, supported_faults
 from kube_actors.selftest.scenario import Run, register
 from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.selftest.store.faults import (
@@ -18,7 +18,6 @@ from kube_actors.selftest.store.faults import (
     NETWORK,
     OPERATIONS,
     PROCESS,
-    SUPPORTED,
     draw_schedule,
 )
 from kube_actors.selftest.store.simulator import StoreSimulation
@@ -36,7 +35,7 @@ class StoreScenario:
     draw: Callable[[Random], SwarmConfig]
     draw_faults: DrawSchedule
     backend: str = "asyncio"
-    catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
+    catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("store-sim")
 
     def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
         """Generate the configuration and the faults of a seed."""
@@ -63,7 +62,7 @@ class StoreScenario:
         swarm, run_schedule = self.prepare(seed)
         if schedule is not None:
             names = (*swarm.addresses, CLIENTS)
-            check = partial(check_fault, "the store simulation", SUPPORTED, names)
+            check = partial(check_fault, "store", names)
             check_schedule(schedule, check, swarm.faults_s)
             run_schedule = schedule
         simulation = StoreSimulation(

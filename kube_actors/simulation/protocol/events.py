@@ -45,9 +45,3 @@ class EventQueue:
             else:
                 action(*arguments)
         return False
-
-    def run_until(self, end_s: float) -> None:
-        """Run every event that is due by ``end_s``, and set the clock to it."""
-        self.end_s = end_s
-        self.run_events()
-        self.now_s = self.end_s

@@ -1,55 +1,67 @@
 """The fault injector: begins and ends catalogue faults. Faults that overlap add up."""
 
-from abc import ABC, abstractmethod
 from heapq import heappush
+from random import Random
 from typing import Final
+
+from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.faults import Evidence
 from kube_actors.simulation.protocol.simulator import RESTART_S, Host, Simulator
-from kube_actors.simulation.protocol.states import ActiveFault, resolve
+from kube_actors.simulation.protocol.states import ActiveFault
+from kube_actors.simulation.protocol.targets import Targets
+from kube_actors.simulation.protocol.watcher import Packet
 
 MEMBERSHIP: Final = ("add-member", "promote-member", "demote-member", "remove-member")
 """The faults that call ``on_membership``."""
 RESIDUAL: Final = ("residual-delay", "residual-cut", "residual-latency")
 """The faults that begin when all others have ended, and never end."""
-SUPPORTED: Final = (
-    *("kill", "crash", "pause", "power-loss", "destroy"),
-    *("partition", "loss", "delay", "reorder", "duplicate", "corrupt"),
-    *("hold", "redeliver", "straggler", "jitter", "inbox-limit", "snapshot-loss"),
-    *("disk-slow", "disk-full", "disk-failure", "torn-write", "disk-loss"),
-    *("crash-in-write", "fsync-failure"),
-    *("corrupt-log", "corrupt-write", "corrupt-read", "misdirected-write"),
-    *("clock-skew", "clock-drift", "clock-jump", "clock-stop"),
-    *MEMBERSHIP,
-    *RESIDUAL,
-)
-"""The catalogue faults that the simulator injects into any protocol."""
+_LEADER_POLL_S: Final = 0.01
 
 
-class Injector(ABC):
-    """Injects the faults of one run. A subclass matches selectors, and may add faults of its own.
+class Injector:
+    """Injects the faults of one run. A subclass may withhold some, and add actions of its own.
 
-    ``evidence`` counts what was injected, with targets named ``PREFIX/N``.
+    Attributes:
+        evidence: The faults that were injected, and their targets.
+        postponed: The messages that each ``postpone`` holds back.
+        removed: The nodes whose removal or demotion was ever requested.
     """
 
-    def __init__(self, simulator: Simulator, prefix: str) -> None:
-        self.simulator = simulator
-        self._prefix = prefix
+    def __init__(self, simulator: Simulator, targets: Targets, random: Random) -> None:
+        self.simulator, self._targets, self._random = simulator, targets, random
+        self._ends_s = [0.0]
         self.evidence = Evidence()
+        self.postponed: dict[ActiveFault, list[Packet]] = {}
+        self.removed: set[int] = set()
 
-    @abstractmethod
+    @property
+    def healed_s(self) -> float:
+        """The time at which the last fault ends."""
+        return max(self._ends_s)
+
     def select(self, text: str) -> list[int]:
         """Return the nodes that a selector matches now. Raises UnknownTarget."""
+        return self._targets.select(text, self.simulator.leader(), self._random)
+
+    def plan(self, schedule: faults.Schedule) -> None:
+        """Plan all faults of a schedule."""
+        for entry in schedule.entries:
+            if entry.fault.name in RESIDUAL:
+                self.schedule(evolve(entry, at_s=schedule.end_s))
+            elif entry.fault.name not in ("operations", "setup"):
+                self.schedule(entry)
 
     def schedule(self, entry: faults.Entry) -> None:
         """Plan a fault. The run is the same whether that is done at its start or just in time."""
+        self._ends_s.append(entry.end_s)
         self.simulator.first_at(entry.at_s, self.inject, entry)
 
     def inject(self, entry: faults.Entry) -> None:
         """Begin a fault now, and plan its end."""
         try:
-            active = resolve(entry, tuple(self.simulator.hosts), self.select)
+            active = self._targets.resolve(entry, self.simulator.leader(), self._random)
         except faults.UnknownTarget:
             self.on_missing_target(entry)
             return
@@ -67,11 +79,15 @@ class Injector(ABC):
         active = next(active for active in simulator.active if active.entry is entry)
         end_s = entry.at_s + (shorter.end_s - entry.at_s)  # Rounded exactly as in ``begin``.
         heappush(simulator.heap, (end_s, next(simulator.serial), self.end_fault, (active,)))
+        self._ends_s[self._ends_s.index(entry.end_s)] = shorter.end_s
         return shorter
 
     def on_missing_target(self, entry: faults.Entry) -> None:
-        """Withhold a fault that names a role while there is no leader."""
-        self.evidence.withheld += 1
+        """Let a fault that names a role wait until there is a leader."""
+        if entry.for_s is None or self.simulator.now_s + _LEADER_POLL_S < entry.end_s:
+            self.simulator.after(_LEADER_POLL_S, self.inject, entry)
+        else:
+            self.evidence.withheld += 1
 
     def admit(self, active: ActiveFault) -> bool:
         """Return False to withhold a fault. An override may also narrow its nodes or links."""
@@ -80,7 +96,7 @@ class Injector(ABC):
     def record(self, active: ActiveFault) -> None:
         """Count a fault that begins."""
         nodes = active.nodes or self.simulator.hosts
-        self.evidence.count(active.fault.name, [f"{self._prefix}/{node}" for node in nodes])
+        self.evidence.count(active.fault.name, [f"{self._targets.kind}/{node}" for node in nodes])
 
     def begin(self, active: ActiveFault) -> None:
         """Put a resolved fault into effect."""
@@ -92,7 +108,12 @@ class Injector(ABC):
         stays_active = stays_active and not isinstance(fault, faults.MisdirectedWrite)
         if stays_active:
             simulator.active.append(active)
-        if isinstance(fault, faults.ResidualLatency):
+        if isinstance(fault, faults.Postpone):
+            take = simulator.network.take
+            self.postponed[active] = take(active.links, fault.message, copy=fault.duplicate)
+        elif isinstance(fault, faults.RemoveMember | faults.DemoteMember):
+            self.removed.update(active.nodes)
+        elif isinstance(fault, faults.ResidualLatency):
             delay_s = fault.delay_s
             simulator.network.latency_s = lambda random, *_: random.uniform(delay_s / 2, delay_s)
             simulator.disk_s = lambda random, _: random.uniform(0, delay_s)
@@ -151,7 +172,10 @@ class Injector(ABC):
             simulator.handle(host, host.node.on_membership, (change, node), change, node)
 
     def end_fault(self, active: ActiveFault) -> None:
-        """End a fault, unless it has ended already."""
+        """End a fault, unless it has ended already, and deliver what it has postponed."""
+        simulator = self.simulator
+        for packet in self.postponed.pop(active, ()):
+            simulator.after(0, simulator.deliver, simulator.hosts[packet.target], packet)
         if active in self.simulator.active:
             self.simulator.active.remove(active)
             self._update(active)

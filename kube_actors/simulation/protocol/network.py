@@ -13,11 +13,11 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors.links import HEALTHY, LinkQuality, either
 from kube_actors.simulation.protocol.events import EventQueue
-from kube_actors.simulation.protocol.states import Link, LinkState
+from kube_actors.simulation.protocol.states import Link
 from kube_actors.simulation.protocol.watcher import Packet, Watcher
 
-REORDER_S: Final = 0.05
 _HISTORY_MAX: Final = 1024
 
 
@@ -60,8 +60,8 @@ class Network:
         self.latency_s = latency_s
         self.ordered = False
         self.keeps_history = True
-        self.baseline = LinkState()
-        self.links: dict[Link, LinkState] = {}
+        self.baseline = HEALTHY
+        self.links: dict[Link, LinkQuality] = {}
         self.watcher: Watcher | None = None
         self.messages = 0
         self.fates: Counter[str] = Counter()
@@ -86,9 +86,9 @@ class Network:
             if self.keeps_history:
                 self._history.append(packet)
         link = self.links.get((source, target), self.baseline) if self.links else self.baseline
-        loss = link.loss
-        if link.snapshot_loss and "snapshot" in message_kind(packet.message).lower():
-            loss += (1 - loss) * link.snapshot_loss
+        loss = link.loss if link.corrupt else link.drop
+        if link.snapshot_drop and "snapshot" in message_kind(packet.message).lower():
+            loss = either(loss, link.snapshot_drop)
         if link.cut or (loss and random.random() < loss):
             fate = "cut" if link.cut else "lost"
             self.fates[fate] += 1
@@ -158,13 +158,13 @@ class Network:
         """Return True if a partition cuts this link."""
         return self.links.get((source, target), self.baseline).cut
 
-    def set_links(self, links: dict[Link, LinkState]) -> None:
+    def set_links(self, links: dict[Link, LinkQuality]) -> None:
         """Replace the state of all links, and release the messages that are no longer held."""
         old_links = self.links
         self.links = links
         for pair in self._arrivals_s.keys() & old_links.keys():
             old, new = old_links[pair], links.get(pair, self.baseline)
-            saved_s = old.delay_s + old.jitter_s - new.delay_s - new.jitter_s
+            saved_s = old.delay_s[1] - new.delay_s[1]
             if saved_s > 0:
                 self._expedite(pair, saved_s)
         for pair in list(self._held):
@@ -173,17 +173,17 @@ class Network:
                 for packet in self._held.pop(pair):
                     self._post(packet, link, 0.0)
 
-    def _post(self, packet: Packet, link: LinkState, late_s: float) -> None:
+    def _post(self, packet: Packet, link: LinkQuality, late_s: float) -> None:
         """Schedule a packet's arrival, with the link's delay, reordering and duplication."""
         events = self._events
         random = self._random
         arrival_s = events.now_s + self.latency_s(random, packet.source, packet.target) + late_s
-        if link.delay_s or link.jitter_s:
-            arrival_s += link.delay_s + link.jitter_s * random.random()
+        if link.delay_s[1]:
+            arrival_s += random.uniform(*link.delay_s)
         if link.stragglers and packet.original is None:
             arrival_s += self._straggle(packet, link)
         if link.reorder and random.random() < link.reorder:
-            arrival_s += REORDER_S * random.random()
+            arrival_s += link.reorder_s * random.random()
         elif self.ordered and not late_s:
             pair = (packet.source, packet.target)
             arrival_s = self._arrivals_s[pair] = max(arrival_s, self._arrivals_s.get(pair, 0))
@@ -193,7 +193,7 @@ class Network:
         if link.duplicate and packet.original is None and random.random() < link.duplicate:
             self._duplicate(packet)
 
-    def _straggle(self, packet: Packet, link: LinkState) -> float:
+    def _straggle(self, packet: Packet, link: LinkQuality) -> float:
         """Send any late duplicates of a message, and return its own extra delay."""
         random = self._random.random
         delay_s = 0.0

@@ -115,7 +115,7 @@ def test_fault_budget_skips_corruption_of_a_majority_of_disks() -> None:
     assert scenario.run(1, schedule=schedule).findings == ()
     simulation = RaftSimulation(1, SwarmConfig(members=3, operations=50), schedule)
     assert simulation.run().withheld == 2
-    assert simulation.group.budget.lost == {1: "damaged"}
+    assert simulation.budget.lost == {1: "damaged"}
 
 
 def test_invariants_and_coverage_points_have_descriptions() -> None:

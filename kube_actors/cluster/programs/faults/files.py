@@ -8,9 +8,6 @@ from typing import Final
 
 from kube_actors.cluster.faults import FaultHandle, Faults
 from kube_actors.faults import (
-    DiskFailure,
-    DiskFull,
-    DiskSlow,
     Fault,
     IoAttributes,
     IoDelay,
@@ -20,7 +17,6 @@ from kube_actors.faults import (
 )
 from kube_actors.simulation.files import FileEffect, FileFaults, Operation
 
-_KINDS: Final = (DiskSlow, DiskFull, DiskFailure, IoFault)
 _ALLOCATING: Final = ("create", "write", "mkdir", "link", "symlink")
 _READING: Final = ("open", "read", "getattr", "readdir")
 
@@ -35,7 +31,7 @@ class PodFileFaults(FileFaults):
         return [
             handle
             for handle in self._faults.active
-            if isinstance(handle.fault, _KINDS) and self._pod in handle.remaining
+            if self._pod in handle.remaining and handle.fault.spec.group in ("disk", "io")
         ]
 
     def active(self) -> list[int]:
@@ -50,7 +46,7 @@ class PodFileFaults(FileFaults):
             if not self._hits(fault, operation):
                 continue
             handle.affected += 1
-            if isinstance(fault, DiskSlow | IoDelay):
+            if isinstance(fault, IoDelay):
                 effect.delays_s.append((handle.id, fault.delay_s))
             elif isinstance(fault, IoAttributes):
                 pairs = (text.split("=") for text in fault.attributes)
@@ -60,8 +56,10 @@ class PodFileFaults(FileFaults):
                 effect.damage.extend(self._mistake(fault, operation.size) for _ in range(count))
             elif isinstance(fault, IoError):
                 effect.errors.append(fault.errno)
-            else:
-                effect.errors.append(errno.ENOSPC if isinstance(fault, DiskFull) else errno.EIO)
+            if handle.effect.disk_delay_s:
+                effect.delays_s.append((handle.id, handle.effect.disk_delay_s))
+            if handle.effect.disk_errno:
+                effect.errors.append(handle.effect.disk_errno)
         return effect
 
     def _hits(self, fault: Fault, operation: Operation) -> bool:
@@ -78,9 +76,11 @@ class PodFileFaults(FileFaults):
             )
         if operation.in_memory:
             return False
-        if isinstance(fault, DiskFailure):
-            return method not in _READING or (method == "read" and bool(operation.volume))
-        return method in (_ALLOCATING if isinstance(fault, DiskFull) else ("write", "fsync"))
+        error = fault.effect().disk_errno
+        if error in (0, errno.ENOSPC):
+            return method in (_ALLOCATING if error else ("write", "fsync"))
+        fails_reads = error == errno.EIO and bool(operation.volume)
+        return method not in _READING or (method == "read" and fails_reads)
 
     def _mistake(self, fault: IoMistake, size: int) -> tuple[int, bytes]:
         start = self._random.randrange(size)

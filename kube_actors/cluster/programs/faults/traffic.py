@@ -12,7 +12,7 @@ from kube_actors.cluster.faults import FaultHandle, Faults, link_end
 from kube_actors.cluster.programs.faults.http_filter import HttpFilter
 from kube_actors.cluster.programs.faults.http_messages import REQUEST_LINE, Head, matches
 from kube_actors.cluster.programs.hosts import ClusterHost
-from kube_actors.faults import Bandwidth, Duplicate, HttpFault, covers
+from kube_actors.faults import Bandwidth, HttpFault, covers
 from kube_actors.simulation.network import Interface, Middlebox, StreamSocket
 
 _BURST_S: Final = 0.05
@@ -36,7 +36,8 @@ class TrafficFaults(Middlebox):
         active = [(handle, handle.fault) for handle in self._faults.active]
         self._limits = [(h, fault.bytes_per_s) for h, fault in active if type(fault) is Bandwidth]
         self._http = [(h, fault) for h, fault in active if isinstance(fault, HttpFault)]
-        self.is_active = any(isinstance(f, Bandwidth | HttpFault | Duplicate) for _, f in active)
+        duplicates = any(h.effect.link and h.effect.link.duplicate for h, _ in active)
+        self.is_active = bool(self._limits or self._http or duplicates)
         if not self._limits:
             self._empty_at_s.clear()
         for waiting in list(self._delayed):

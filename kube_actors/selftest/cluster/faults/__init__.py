@@ -9,12 +9,11 @@ from kube_actors.selftest.cluster.faults.generator import (
     draw_schedule,
     one_drift_at_a_time,
 )
-from kube_actors.selftest.cluster.faults.injection import SUPPORTED, ClusterInjector
+from kube_actors.selftest.cluster.faults.injection import ClusterInjector
 
 __all__ = [
     "ClockHistory",
     "ClusterInjector",
-    "SUPPORTED",
     "Shape",
     "PATTERNS",
     "draw_schedule",

@@ -1,11 +1,10 @@
 """Converts the readings of skewed and drifting machine clocks to true time."""
 
-import math
 from typing import Final
 
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle
-from kube_actors.faults import ClockDrift
+from kube_actors.faults import Effect
 
 RESOLUTION_S: Final = 2e-6
 """The resolution of ``MicroTime``, plus rounding."""
@@ -43,7 +42,7 @@ class ClockHistory:
         if handle.fault.spec.group != "clock":
             return
         for machine in handle.targets:
-            active = (other.fault for other in faults.active if machine in other.remaining)
-            rate = math.prod(fault.rate for fault in active if isinstance(fault, ClockDrift))
+            active = (other.effect for other in faults.active if machine in other.remaining)
+            rate = Effect.total(active).clock_rate
             change = (now_s, faults.clocks.at(machine).now(), rate)
             self._changes.setdefault(machine, []).append(change)

@@ -23,30 +23,7 @@ from kube_actors.selftest.harness import (
     lane_of,
 )
 
-SUPPORTED: Final = tuple(
-    name
-    for name, spec in faults.CATALOGUE.items()
-    if spec.group in ("process", "network", "disk", "clock", "pod") or "cluster-sim" in spec.targets
-)
-"""The catalogue faults of the cluster simulation. Its clients do not use HTTP, as API faults do."""
-
-_OUT_OF_REACH: Final = (
-    faults.Kill,
-    faults.Pause,
-    faults.Destroy,
-    faults.Isolate,
-    faults.ClockReset,
-)
-_STOPPING: Final = (
-    faults.Kill,
-    faults.Crash,
-    faults.Shutdown,
-    faults.Destroy,
-    faults.ClockReset,
-    faults.DiskFull,
-    faults.DiskFailure,
-    faults.TornWrite,
-)
+_STOPPING: Final = (faults.Crash, faults.Shutdown, faults.ClockReset, faults.TornWrite)
 
 
 class ClusterInjector(ScheduleInjector):
@@ -87,8 +64,7 @@ class ClusterInjector(ScheduleInjector):
         down = {
             _master_number(name)
             for active in self.active
-            if isinstance(active.fault, _OUT_OF_REACH)
-            or (isinstance(active.fault, faults.Partition) and _isolates(active, active.fault))
+            if _is_out_of_reach(active)
             for name in active.targets
             if name.startswith(("master/", "store/"))
         }
@@ -153,9 +129,11 @@ class ClusterInjector(ScheduleInjector):
             raise faults.UnsupportedFault(f"a store on {protocol.name} cannot replace a member")
         if {fault.name, fault.spec.group} & {*protocol.node.excluded_faults}:
             raise faults.UnsupportedFault(f"it is among the excluded_faults of {protocol.name}")
-        if protocol.node.recovers or not isinstance(fault, _STOPPING):
+        if protocol.node.recovers or not (
+            isinstance(fault, faults.TargetedFault) and _stops(fault)
+        ):
             return
-        stopping = (active for active in self.active if isinstance(active.fault, _STOPPING))
+        stopping = (active for active in self.active if _stops(active.fault))
         names = {*fault.targets, *(name for active in stopping for name in active.targets)}
         spared = [n for n in monitor.current if not {f"master/{n}", f"store/{n}"} & names]
         if 2 * len(spared) <= len(self._disks):
@@ -207,8 +185,15 @@ class ClusterInjector(ScheduleInjector):
         return map(lane_of, machine.parts() if machine else (target,))
 
 
-def _isolates(active: ActiveFault, partition: faults.Partition) -> bool:
-    return len(active.groups) == 1 and not partition.one_way
+def _is_out_of_reach(active: ActiveFault) -> bool:
+    fault, effect = active.fault, active.fault.effect()
+    if isinstance(fault, faults.Partition):
+        return len(active.groups) == 1 and not fault.one_way
+    return effect.down or effect.paused or isinstance(fault, faults.Isolate | faults.ClockReset)
+
+
+def _stops(fault: faults.Fault) -> bool:
+    return fault.effect().down or fault.effect().disk_errno != 0 or isinstance(fault, _STOPPING)
 
 
 def _master_number(target: str) -> int:

@@ -31,7 +31,7 @@ from kube_actors.selftest.raft.faults.sequences import (
     stale_timeout_now,
     timeout_now_in_lease,
 )
-from kube_actors.selftest.raft.faults.targets import LEADER, SUPPORTED, check_fault, stores
+from kube_actors.selftest.raft.faults.targets import LEADER, check_fault, stores
 
 __all__ = [
     "CLOCK",
@@ -44,7 +44,6 @@ __all__ = [
     "PATTERNS",
     "PROCESS",
     "STORAGE",
-    "SUPPORTED",
     "check_fault",
     "concurrent_changes",
     "draw_fault",

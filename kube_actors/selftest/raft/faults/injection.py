@@ -4,13 +4,13 @@ The budget withholds a fault that would destroy the last good copy. It decides w
 due, since only then is it known who holds what.
 """
 
-from collections.abc import Sequence
 from random import Random
 from typing import Final
 
 from kube_actors import faults
 from kube_actors.faults import Entry
-from kube_actors.selftest.raft.faults.targets import select_members
+from kube_actors.links import HEALTHY
+from kube_actors.selftest.raft.faults.targets import targets_of
 from kube_actors.selftest.raft.group import SimulatedGroup, uniform_latency
 from kube_actors.simulation.protocol import (
     MEMBERSHIP,
@@ -18,7 +18,6 @@ from kube_actors.simulation.protocol import (
     ActiveFault,
     Host,
     Injector,
-    LinkState,
 )
 
 _DAMAGING: Final = ("corrupt-log", "corrupt-write", "misdirected-write")
@@ -27,25 +26,22 @@ _DAMAGING: Final = ("corrupt-log", "corrupt-write", "misdirected-write")
 class RaftInjector(Injector):
     """Injects a schedule into a Raft group, and heals the group for the liveness check."""
 
-    def __init__(self, group: SimulatedGroup, schedule: Sequence[Entry], seed: int) -> None:
-        super().__init__(group, "store")
+    def __init__(self, group: SimulatedGroup, seed: int) -> None:
+        super().__init__(group, targets_of(group.swarm), Random(f"{seed}/selectors"))
         self.group = group
-        self._random = Random(f"{seed}/selectors")
-        self._names = {f"store/{number}": number for number in group.hosts}
-        self._permanent: list[faults.Entry] = []
-        for entry in schedule:
-            fault = entry.fault
-            is_at_end = entry.at_s >= group.swarm.faults_s
-            if fault.name in RESIDUAL or (isinstance(fault, faults.Destroy) and is_at_end):
-                self._permanent.append(entry)
-            elif not isinstance(fault, faults.Operations):
-                self.schedule(entry)
+        self._permanent: list[Entry] = []
 
-    def select(self, text: str) -> list[int]:
-        """Return the members that a selector matches now. Raises UnknownTarget."""
-        if text in self._names:
-            return [self._names[text]]
-        return select_members(text, self.group.swarm, self.group.leader(), self._random)
+    def schedule(self, entry: Entry) -> None:
+        """Plan a fault; one that lasts through the liveness check waits for ``heal``."""
+        is_at_end = entry.at_s >= self.group.swarm.faults_s
+        if entry.fault.name in RESIDUAL or (isinstance(entry.fault, faults.Destroy) and is_at_end):
+            self._permanent.append(entry)
+        else:
+            super().schedule(entry)
+
+    def on_missing_target(self, entry: Entry) -> None:
+        """Withhold a fault of the leader while there is none: a sequence needs it on time."""
+        self.evidence.withheld += 1
 
     def admit(self, active: ActiveFault) -> bool:
         """Narrow a fault to what the budget allows; return False if nothing is left of it."""
@@ -122,7 +118,7 @@ class RaftInjector(Injector):
         group = self.group
         (low_us, high_us) = self.group.swarm.delay_us
         group.healed = True
-        group.network.baseline = LinkState()
+        group.network.baseline = HEALTHY
         group.network.latency_s = uniform_latency(low_us, min(high_us, low_us + 3_000))
         group.disk_s = uniform_latency(50, 1_000)
         destroyed = [active for active in group.active if isinstance(active.fault, faults.Destroy)]

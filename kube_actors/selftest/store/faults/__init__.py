@@ -10,11 +10,10 @@ from kube_actors.selftest.store.faults.generator import (
     PROCESS,
     draw_schedule,
 )
-from kube_actors.selftest.store.faults.injection import CLIENTS, SUPPORTED, StoreInjector
+from kube_actors.selftest.store.faults.injection import CLIENTS, StoreInjector
 
 __all__ = [
     "CLIENTS",
-    "SUPPORTED",
     "StoreInjector",
     "DISKS",
     "MEMBERSHIP",

@@ -3,6 +3,7 @@
 It derives the state of each link, disk and member from the active faults, so that they compose.
 """
 
+import errno
 from collections.abc import Iterable
 from functools import lru_cache, partial
 from typing import Final
@@ -26,15 +27,6 @@ from kube_actors.selftest.store.operator import OPERATIONS, Operator
 
 CLIENTS: Final = "client"
 """The target of network faults that stands for all clients."""
-
-SUPPORTED: Final = tuple(
-    name
-    for name, spec in faults.CATALOGUE.items()
-    if (spec.group in ("process", "network", "disk") or "store-sim" in spec.targets)
-    and spec.targets != ("pod",)
-    and name not in ("shutdown", "torn-write")
-)
-"""The catalogue faults of the store simulation."""
 
 
 class StoreInjector(ScheduleInjector):
@@ -101,12 +93,12 @@ class StoreInjector(ScheduleInjector):
         if isinstance(fault, faults.DiskSwap):
             await self._swap_disks(slots)
         for slot in slots:
-            if isinstance(fault, faults.Kill | faults.Destroy):
+            if fault.effect().down:
                 group.kill(slot)
                 slot.dead = slot.dead or isinstance(fault, faults.Destroy)
             elif isinstance(fault, faults.Crash):
                 group.crash(slot)
-            elif isinstance(fault, faults.Pause):
+            elif fault.effect().paused:
                 group.pause(slot)
             elif isinstance(fault, faults.MisdirectedWrite):
                 slot.disk.misdirect_next = True
@@ -127,9 +119,9 @@ class StoreInjector(ScheduleInjector):
             await self._swap_disks(slots)
         self._apply_disks()
         for slot in slots:
-            if isinstance(fault, faults.Kill):
+            if fault.effect().down:
                 self._apply_power(slot)
-            elif isinstance(fault, faults.Pause) and not self._faults_on(slot, faults.Pause):
+            elif fault.effect().paused and not self._state(slot).paused:
                 self._group.resume(slot)
             elif isinstance(fault, DAMAGING):
                 await self._rebuild(slot)
@@ -140,7 +132,7 @@ class StoreInjector(ScheduleInjector):
         for slot in slots:
             if not slot.number:
                 raise faults.UnsupportedFault(f"{slot.address} has no member")
-            swaps = [swap for swap in self._faults_on(slot, faults.DiskSwap) if swap is not fault]
+            swaps = [f for f in self._faults_on(slot) if f.name == "disk-swap" and f is not fault]
             if swaps and isinstance(fault, (*DAMAGING, faults.DiskSwap)):
                 raise faults.UnsupportedFault(f"{slot.address} has another member's disk")
         if isinstance(fault, faults.DiskSwap):
@@ -149,10 +141,12 @@ class StoreInjector(ScheduleInjector):
         elif isinstance(fault, (*DAMAGING, faults.Destroy)) and not spares(self._group, *slots):
             raise faults.UnsupportedFault("a majority must keep its data")
 
-    def _faults_on(self, slot: MemberSlot, kind: type[faults.Fault]) -> list[faults.Fault]:
-        """Return a slot's active faults of one kind."""
-        matching = (active for active in self.active if isinstance(active.fault, kind))
-        return [active.fault for active in matching if slot.address in active.targets]
+    def _faults_on(self, slot: MemberSlot) -> list[faults.Fault]:
+        lasting = (active for active in self.active if active.fault.spec.lasting)
+        return [active.fault for active in lasting if slot.address in active.targets]
+
+    def _state(self, slot: MemberSlot) -> faults.Effect:
+        return faults.Effect.total(fault.effect() for fault in self._faults_on(slot))
 
     def _apply_links(self) -> None:
         network_faults = [active for active in self.active if active.fault.spec.group == "network"]
@@ -162,17 +156,16 @@ class StoreInjector(ScheduleInjector):
         """Derive from the active faults whether each disk is slow, full or failing."""
         for slot in self._slots.values():
             disk = slot.disk
-            slowdowns = self._faults_on(slot, faults.DiskSlow)
-            delays_s = (fault.delay_s for fault in slowdowns if isinstance(fault, faults.DiskSlow))
-            disk.sync_s = sum(delays_s) if slowdowns else disk.usual_sync_s
-            disk.full = bool(self._faults_on(slot, faults.DiskFull))
-            if self._faults_on(slot, faults.DiskFailure):
+            errors = {fault.effect().disk_errno for fault in self._faults_on(slot)}
+            disk.sync_s = self._state(slot).disk_delay_s or disk.usual_sync_s
+            disk.full = errno.ENOSPC in errors
+            if errors - {0, errno.ENOSPC}:
                 disk.fail_syncs()
             else:
                 disk.repair()
 
     def _apply_power(self, slot: MemberSlot) -> None:
-        if slot.dead or self._faults_on(slot, faults.Kill):
+        if slot.dead or self._state(slot).down:
             self._group.kill(slot)
         else:
             self._group.revive(slot)
@@ -186,7 +179,7 @@ class StoreInjector(ScheduleInjector):
             and (disk.is_damaged or (disk.may_be_rejected and slot.error_text))
         ):
             await self._group.rebuild(slot)
-            if self._faults_on(slot, faults.Kill):
+            if self._state(slot).down:
                 self._group.kill(slot)
 
     async def _swap_disks(self, slots: list[MemberSlot]) -> None:
