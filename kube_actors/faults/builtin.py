@@ -202,6 +202,15 @@ class DiskFailure(TargetedFault):
         return Effect(disk_errno=errno.EIO)
 
 
+@register("disk-read-only", "disk", (*_STORES, "pod"), SYSTEMS)
+@frozen
+class DiskReadOnly(TargetedFault):
+    """Fail each change with "read-only file system", as after a remount on errors; reads work."""
+
+    def effect(self) -> Effect:
+        return Effect(disk_errno=errno.EROFS)
+
+
 @register("torn-write", "disk", _STORES, _NOT_STORE)
 @frozen
 class TornWrite(TargetedFault):

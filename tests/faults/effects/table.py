@@ -96,6 +96,7 @@ ROWS = [
     *pods("disk-slow io-delay", "pod", WARNS, "write: slow", real=REJECTED),
     *pods("disk-full", "pod", WARNS, "write: ENOSPC", real=REJECTED),
     *pods("disk-failure", "pod", WARNS, "write: EIO", real=REJECTED),
+    *pods("disk-read-only", "pod", WARNS, "write: EROFS", real=REJECTED),
     *pods("io-error", "pod", WARNS, "write: EACCES", real=REJECTED),
     *pods("io-mistake", "pod", WARNS, "write: damaged", real=REJECTED),
     *pods("io-attributes", "pod", WARNS, python="size: 99", real=REJECTED),
@@ -131,7 +132,7 @@ ROWS = [
     *control_plane("crash", "master actor", "term: restarted"),
     *control_plane("torn-write", "master store", "term: restarted"),
     *control_plane("disk-slow", "master store", "api_write: slow"),
-    *control_plane("disk-full disk-failure", "master store", "api_write: failed"),
+    *control_plane("disk-full disk-failure disk-read-only", "master store", "api_write: failed"),
     *control_plane("bit-rot disk-loss", "master store", "member: lost"),
     *control_plane("clock-skew clock-drift", "master", "api_write: ahead"),
 ]

@@ -100,6 +100,7 @@ def test_seeds_generate_every_supported_fault() -> None:
             seen.update(raft_scenario(name).prepare(seed)[1].verbs)
     # Each of these is covered by another fault or by the swarm configuration.
     implied = {"crash", "reorder", "duplicate", "corrupt", "straggler", "torn-write", "clock-skew"}
+    implied.add("disk-read-only")
     assert seen == set(raft_scenario("raft-5").catalogue_faults) - implied
 
 
