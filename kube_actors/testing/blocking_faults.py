@@ -1,11 +1,11 @@
 """Fault injection from synchronous code, by forwarding each call to the cluster's event loop."""
 
 from collections.abc import Awaitable, Callable
-from functools import wraps
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
+from functools import partial, wraps
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.faults import AddedRules, FaultHandle, Faults
+from kube_actors.cluster.faults import AddedRules, FaultHandle, Faults, derived_method
 from kube_actors.faults import Fault, FaultHit, FaultRule
 
 P = ParamSpec("P")
@@ -177,6 +177,11 @@ class BlockingFaults:
     def add(self, *rules: FaultRule) -> BlockingRules:
         """Add fault rules for the API's HTTP clients; see ``Faults.add``."""
         return BlockingRules(self._runner, self._call(lambda faults: faults.add(*rules)))
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Callable[..., BlockingHandle]:
+            return partial(_inject(derived_method(name)), self)
 
     heal = _forward(Faults.heal)
     revive = _forward(Faults.revive)

@@ -12,7 +12,7 @@ from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.links import link_end, link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
-from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
+from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults, derived_method
 from kube_actors.cluster.faults.pods import cached
 from kube_actors.cluster.faults.requests import change_faults, run_verb
 from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, SharedFaults
@@ -31,6 +31,7 @@ __all__ = [
     "SharedFaults",
     "cached",
     "change_faults",
+    "derived_method",
     "run_verb",
     "SUPPORTED",
     "TARGETED_VERBS",

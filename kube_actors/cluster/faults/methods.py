@@ -3,6 +3,7 @@
 import logging
 import re
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import kube_actors.faults as kinds
@@ -34,6 +35,17 @@ VERBS = (*TARGETED_VERBS, "partition", "lose", "delay", "heal")
 Targets = str | Sequence[str]
 
 
+def derived_method(name: str) -> Callable[..., FaultHandle]:
+    """Make the method of a fault that has no typed one. Raises AttributeError for other names."""
+    spec = kinds.CATALOGUE.get(name.replace("_", "-"))
+    if spec is None or spec.group == "api" or spec.name not in supported_faults("cluster"):
+        raise AttributeError(f"cluster.faults has no attribute {name!r}")
+    kind: Any = spec.fault_class
+    return lambda self, target, *values, for_s=None, **fields: self.inject(
+        kind(target, *values, **fields), for_s
+    )
+
+
 class Faults(Injector):
     """The fault injector of a cluster.
 
@@ -48,15 +60,7 @@ class Faults(Injector):
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Callable[..., FaultHandle]:
-            """Give each further fault of the catalogue a method, with its class's arguments."""
-            spec = kinds.CATALOGUE.get(name.replace("_", "-"))
-            if spec is None or spec.group == "api" or spec.name not in supported_faults("cluster"):
-                raise AttributeError(f"'Faults' has no attribute {name!r}", name=name, obj=self)
-
-            def inject(target: Targets, *values: Any, for_s: Any = None, **fields: Any) -> Any:
-                return self.inject(spec.fault_class(target, *values, **fields), for_s)
-
-            return inject
+            return partial(derived_method(name), self)
 
     # Processes
 
