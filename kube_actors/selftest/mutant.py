@@ -27,6 +27,7 @@ __all__ = [
     "Mutant",
     "Patch",
     "UnknownMutant",
+    "defines",
     "find_mutants",
     "inside",
     "load_mutants",
@@ -38,6 +39,8 @@ CATALOGUES: Final = {
     "cluster": "kube_actors.selftest.cluster.mutants",
 }
 """The packages with built-in ``MUTANTS``, by simulation, the fastest first."""
+
+_Apply = Callable[[Patch], None]
 
 
 class UnknownMutant(ValueError):
@@ -113,6 +116,24 @@ class Mutant:
                     if not self.invariants or finding.property in self.invariants:
                         return Caught(self, seed + 1, finding)
         return Caught(self, limit, None)
+
+
+def defines(
+    mutants: list[Mutant], scenario_of: Callable[[Any, tuple[str, ...]], Scenario]
+) -> Callable[..., Callable[[_Apply], _Apply]]:
+    """Make the decorator that adds a patch to a simulation's ``mutants``."""
+
+    def mutant(
+        name: str, source: str, scenario: Any, seeds_max: int, *invariants: str, harmless: str = ""
+    ) -> Callable[[_Apply], _Apply]:
+        def add(apply: _Apply) -> _Apply:
+            found_in = scenario_of(scenario, invariants)
+            mutants.append(Mutant(name, apply, source, found_in, seeds_max, invariants, harmless))
+            return apply
+
+        return add
+
+    return mutant
 
 
 class _Catalogue(dict[str, Mutant]):

@@ -4,9 +4,10 @@ A run returns violations and crashes as findings and never raises them. Scenario
 themselves on import; ``load_scenarios`` imports the built-in ones.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from importlib import import_module
-from typing import Final, Protocol, cast
+from random import Random
+from typing import Any, Final, Generic, Protocol, TypeVar, cast
 
 from attrs import field, frozen
 
@@ -17,6 +18,9 @@ from kube_actors.selftest.schedule import ScheduleError
 
 SHIPPED: Final = tuple(f"kube_actors.selftest.{target}" for target in ("raft", "store", "cluster"))
 """The packages that register their scenarios when they are imported, the lighter one first."""
+
+
+C = TypeVar("C", bound=Any)
 
 
 class UnknownScenario(ValueError):
@@ -76,6 +80,30 @@ class Scenario(Protocol):
 
         The same seed and schedule give the same ``Run``. Raises ScheduleError.
         """
+
+
+@frozen
+class SwarmScenario(Generic[C]):
+    """A scenario whose seed draws a configuration, and then the faults, from one ``Random``."""
+
+    name: str
+    summary: str
+    draw: Callable[[Random], C]
+    draw_faults: Callable[[Random, C], Schedule]
+
+    def prepare(self, seed: int) -> tuple[C, Schedule]:
+        """Generate the configuration and the faults of a seed."""
+        random = Random(f"{self.name}/{seed}")
+        swarm = self.draw(random)
+        return swarm, self.draw_faults(random, swarm).until(swarm.faults_s)
+
+    def schedules(self, seed: int) -> Iterator[Schedule]:
+        """Yield the seed's schedule, and then others for the same configuration."""
+        swarm, first_schedule = self.prepare(seed)
+        yield first_schedule
+        random = Random(f"{self.name}/{seed}/others")
+        while True:
+            yield self.draw_faults(random, swarm).until(swarm.faults_s)
 
 
 SCENARIOS: Final[dict[str, Scenario]] = {}

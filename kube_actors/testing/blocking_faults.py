@@ -1,11 +1,11 @@
 """Fault injection from synchronous code, by forwarding each call to the cluster's event loop."""
 
 from collections.abc import Awaitable, Callable
-from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
+from functools import wraps
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.faults import AddedRules, FaultHandle, Faults, derived_method
+from kube_actors.cluster.faults import AddedRules, DerivedMethods, FaultHandle, Faults
 from kube_actors.faults import Fault, FaultHit, FaultRule
 
 P = ParamSpec("P")
@@ -154,7 +154,7 @@ def _inject(
     return inject
 
 
-class BlockingFaults:
+class BlockingFaults(DerivedMethods[BlockingHandle]):
     """``Cluster.faults`` for synchronous code: the same methods, arguments and errors."""
 
     def __init__(self, runner: Runner) -> None:
@@ -178,11 +178,6 @@ class BlockingFaults:
         """Add fault rules for the API's HTTP clients; see ``Faults.add``."""
         return BlockingRules(self._runner, self._call(lambda faults: faults.add(*rules)))
 
-    if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> Callable[..., BlockingHandle]:
-            return partial(_inject(derived_method(name)), self)
-
     heal = _forward(Faults.heal)
     revive = _forward(Faults.revive)
     resume = _forward(Faults.resume)
@@ -190,42 +185,9 @@ class BlockingFaults:
     is_up = _forward(Faults.is_up)
 
     inject = _inject(Faults.inject)
-    kill = _inject(Faults.kill)
     crash = _inject(Faults.crash)
     pause = _inject(Faults.pause)
     shutdown = _inject(Faults.shutdown)
     partition = _inject(Faults.partition)
-    loss = _inject(Faults.loss)
     lose = _inject(Faults.lose)
     delay = _inject(Faults.delay)
-    reorder = _inject(Faults.reorder)
-    duplicate = _inject(Faults.duplicate)
-    corrupt = _inject(Faults.corrupt)
-    disk_slow = _inject(Faults.disk_slow)
-    disk_full = _inject(Faults.disk_full)
-    disk_failure = _inject(Faults.disk_failure)
-    torn_write = _inject(Faults.torn_write)
-    bit_rot = _inject(Faults.bit_rot)
-    disk_loss = _inject(Faults.disk_loss)
-    clock_skew = _inject(Faults.clock_skew)
-    clock_drift = _inject(Faults.clock_drift)
-    pod_kill = _inject(Faults.pod_kill)
-    container_exit = _inject(Faults.container_exit)
-    oom_kill = _inject(Faults.oom_kill)
-    unready = _inject(Faults.unready)
-    slow_start = _inject(Faults.slow_start)
-    pull_failure = _inject(Faults.pull_failure)
-    pod_failure = _inject(Faults.pod_failure)
-    bandwidth = _inject(Faults.bandwidth)
-    dns_error = _inject(Faults.dns_error)
-    dns_random = _inject(Faults.dns_random)
-    http_abort = _inject(Faults.http_abort)
-    http_delay = _inject(Faults.http_delay)
-    http_replace = _inject(Faults.http_replace)
-    http_patch = _inject(Faults.http_patch)
-    io_delay = _inject(Faults.io_delay)
-    io_error = _inject(Faults.io_error)
-    io_attributes = _inject(Faults.io_attributes)
-    io_mistake = _inject(Faults.io_mistake)
-    drain = _inject(Faults.drain)
-    rollout_restart = _inject(Faults.rollout_restart)

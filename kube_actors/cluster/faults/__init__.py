@@ -8,11 +8,12 @@ restarts and heal one by one. A fault is validated whole before anything changes
 from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
+from kube_actors.cluster.faults.derived import DerivedMethods
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.links import link_end, link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
-from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults, derived_method
+from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
 from kube_actors.cluster.faults.pods import cached
 from kube_actors.cluster.faults.requests import change_faults, run_verb
 from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, SharedFaults
@@ -31,7 +32,7 @@ __all__ = [
     "SharedFaults",
     "cached",
     "change_faults",
-    "derived_method",
+    "DerivedMethods",
     "run_verb",
     "SUPPORTED",
     "TARGETED_VERBS",

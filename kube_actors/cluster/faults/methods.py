@@ -1,14 +1,13 @@
-"""``Faults``: one method per fault, and the chaos verbs by name."""
+"""``Faults``: the methods of faults that need more than ``inject``, and the chaos verbs."""
 
 import logging
 import re
-from collections.abc import Callable, Sequence
-from functools import partial
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
 
 import kube_actors.faults as kinds
 from kube_actors.actor import MemoryNetwork, Supervisor, log_event
 from kube_actors.apiserver.faults import FaultRuleSet
+from kube_actors.cluster.faults.derived import DerivedMethods, Targets
 from kube_actors.cluster.faults.disks import ERASING
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import Injector
@@ -21,7 +20,6 @@ from kube_actors.faults import (
     Target,
     UnknownTarget,
     select,
-    supported_faults,
 )
 from kube_actors.serialization import in_unit
 
@@ -32,41 +30,20 @@ TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
 
 VERBS = (*TARGETED_VERBS, "partition", "lose", "delay", "heal")
 
-Targets = str | Sequence[str]
 
-
-def derived_method(name: str) -> Callable[..., FaultHandle]:
-    """Make the method of a fault that has no typed one. Raises AttributeError for other names."""
-    spec = kinds.CATALOGUE.get(name.replace("_", "-"))
-    if spec is None or spec.group == "api" or spec.name not in supported_faults("cluster"):
-        raise AttributeError(f"cluster.faults has no attribute {name!r}")
-    kind: Any = spec.fault_class
-    return lambda self, target, *values, for_s=None, **fields: self.inject(
-        kind(target, *values, **fields), for_s
-    )
-
-
-class Faults(Injector):
+class Faults(Injector, DerivedMethods[FaultHandle]):
     """The fault injector of a cluster.
 
     Each method that is named after a fault injects it as ``inject`` does, and returns its handle.
-    A target is a selector or a list of them; ``kube_actors.faults`` describes both.
+    A target is a selector or a list of them; ``kube_actors.faults`` describes both. The other
+    arguments are ``for_s`` and the fields that the fault reference lists.
     """
 
     def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         super().__init__(root, network, api)
         self._settings: dict[tuple[str, tuple[str, ...]], FaultHandle] = {}
 
-    if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> Callable[..., FaultHandle]:
-            return partial(derived_method(name), self)
-
     # Processes
-
-    def kill(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Stop the target at once; it stays down until healed or revived."""
-        return self.inject(kinds.Kill(target), for_s)
 
     def crash(self, target: Targets) -> FaultHandle:
         """Crash the target as an unhandled exception would; its supervisor restarts it.
@@ -152,18 +129,6 @@ class Faults(Injector):
         """Cut the links between the groups, or between a single group and everything else."""
         return self.inject(kinds.Partition(groups, one_way=one_way), for_s)
 
-    def loss(
-        self,
-        target: Targets,
-        probability: float,
-        *,
-        peers: Targets = (),
-        direction: Direction = "both",
-        for_s: float | None = None,
-    ) -> FaultHandle:
-        """Drop messages between the target and its peers, which are all others by default."""
-        return self.inject(kinds.Loss(target, probability, peers=peers, direction=direction), for_s)
-
     def lose(self, target: Targets, probability: float) -> FaultHandle:
         """Drop the target's messages with the given probability.
 
@@ -209,220 +174,6 @@ class Faults(Injector):
             handle.is_counted = False
             handle.heal()
         return handle
-
-    def reorder(
-        self,
-        target: Targets,
-        probability: float,
-        *,
-        peers: Targets = (),
-        direction: Direction = "both",
-        for_s: float | None = None,
-    ) -> FaultHandle:
-        """Reorder some of the messages between the target and its peers, by delaying them
-        briefly.
-        """
-        fault = kinds.Reorder(target, probability, peers=peers, direction=direction)
-        return self.inject(fault, for_s)
-
-    def duplicate(
-        self,
-        target: Targets,
-        probability: float,
-        *,
-        peers: Targets = (),
-        direction: Direction = "both",
-        for_s: float | None = None,
-    ) -> FaultHandle:
-        """Deliver some messages between the target and its peers twice."""
-        fault = kinds.Duplicate(target, probability, peers=peers, direction=direction)
-        return self.inject(fault, for_s)
-
-    def corrupt(
-        self,
-        target: Targets,
-        probability: float,
-        *,
-        peers: Targets = (),
-        direction: Direction = "both",
-        for_s: float | None = None,
-    ) -> FaultHandle:
-        """Flip a bit in some messages between the target and its peers."""
-        fault = kinds.Corrupt(target, probability, peers=peers, direction=direction)
-        return self.inject(fault, for_s)
-
-    def bandwidth(
-        self, /, target: Targets, bytes_per_s: float, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Limit the rate of pods' traffic. ``Bandwidth`` lists the ``fields``."""
-        return self.inject(kinds.Bandwidth(target, bytes_per_s, **fields), for_s)
-
-    # DNS and HTTP
-
-    def dns_error(
-        self, target: Targets, patterns: str | Sequence[str] = (), *, for_s: float | None = None
-    ) -> FaultHandle:
-        """Fail pods' lookups of the names that match these globs, or of all names."""
-        return self.inject(kinds.DnsError(target, patterns), for_s)
-
-    def dns_random(
-        self, target: Targets, patterns: str | Sequence[str] = (), *, for_s: float | None = None
-    ) -> FaultHandle:
-        """Answer pods' lookups of matching names with random addresses."""
-        return self.inject(kinds.DnsRandom(target, patterns), for_s)
-
-    def http_abort(
-        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Reset the connections of HTTP requests. ``HttpAbort`` lists the ``fields``."""
-        return self.inject(kinds.HttpAbort(target, **fields), for_s)
-
-    def http_delay(
-        self, /, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Delay HTTP requests or responses. ``HttpDelay`` lists the ``fields``."""
-        return self.inject(kinds.HttpDelay(target, delay_s, **fields), for_s)
-
-    def http_replace(
-        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Replace parts of HTTP requests or responses. ``HttpReplace`` lists the ``fields``."""
-        return self.inject(kinds.HttpReplace(target, **fields), for_s)
-
-    def http_patch(
-        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Add to HTTP requests or responses. ``HttpPatch`` lists the ``fields``."""
-        return self.inject(kinds.HttpPatch(target, **fields), for_s)
-
-    # Disks
-
-    def disk_slow(
-        self, target: Targets, delay_s: float, *, for_s: float | None = None
-    ) -> FaultHandle:
-        """Add ``delay_s`` to each write of a store member or pod."""
-        return self.inject(kinds.DiskSlow(target, delay_s), for_s)
-
-    def disk_full(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Fail each write of a store member or pod for lack of space."""
-        return self.inject(kinds.DiskFull(target), for_s)
-
-    def disk_failure(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Fail each write of a store member or pod, and each opening of its disk."""
-        return self.inject(kinds.DiskFailure(target), for_s)
-
-    def torn_write(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Crash a store member in the middle of its next write."""
-        return self.inject(kinds.TornWrite(target), for_s)
-
-    def bit_rot(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Flip a bit in a store member's log and restart it; healing rebuilds it."""
-        return self.inject(kinds.BitRot(target), for_s)
-
-    def disk_loss(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Delete a store member's data and restart it; healing rebuilds it."""
-        return self.inject(kinds.DiskLoss(target), for_s)
-
-    def io_delay(
-        self, /, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Delay operations on pods' volumes. ``IoDelay`` lists the ``fields``."""
-        return self.inject(kinds.IoDelay(target, delay_s, **fields), for_s)
-
-    def io_error(
-        self, /, target: Targets, errno: int = 5, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Fail operations on pods' volumes. ``IoError`` lists the ``fields``."""
-        return self.inject(kinds.IoError(target, errno, **fields), for_s)
-
-    def io_attributes(
-        self,
-        /,
-        target: Targets,
-        attributes: str | Sequence[str],
-        *,
-        for_s: float | None = None,
-        **fields: Any,
-    ) -> FaultHandle:
-        """Override what ``stat`` reports. ``IoAttributes`` lists the ``fields``."""
-        return self.inject(kinds.IoAttributes(target, attributes, **fields), for_s)
-
-    def io_mistake(
-        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """Damage the data that pods read or write. ``IoMistake`` lists the ``fields``."""
-        return self.inject(kinds.IoMistake(target, **fields), for_s)
-
-    # Clocks
-
-    def clock_skew(
-        self, target: Targets, offset_s: float, *, for_s: float | None = None
-    ) -> FaultHandle:
-        """Shift a machine's wall clock ahead by ``offset_s`` seconds, or back if that is
-        negative.
-        """
-        return self.inject(kinds.ClockSkew(target, offset_s), for_s)
-
-    def clock_drift(
-        self, target: Targets, rate: float, *, for_s: float | None = None
-    ) -> FaultHandle:
-        """Run a machine's clock at ``rate`` seconds per true second."""
-        return self.inject(kinds.ClockDrift(target, rate), for_s)
-
-    # Pods
-
-    def pod_kill(self, target: Targets, grace_s: int = 0) -> FaultHandle:
-        """Delete pods in the background; ``await handle.wait()`` returns once they are deleted."""
-        return self.inject(kinds.PodKill(target, grace_s))
-
-    def container_exit(
-        self, target: Targets, exit_code: int = 137, *, container: str = ""
-    ) -> FaultHandle:
-        """End the running containers of pods with an exit code."""
-        return self.inject(kinds.ContainerExit(target, exit_code, container=container))
-
-    def oom_kill(self, target: Targets, *, container: str = "") -> FaultHandle:
-        """End the running containers of pods as the OOM killer does."""
-        return self.inject(kinds.OomKill(target, container=container))
-
-    def unready(
-        self,
-        target: Targets,
-        *,
-        container: str = "",
-        future: bool = False,
-        for_s: float | None = None,
-    ) -> FaultHandle:
-        """Report the containers of matching pods as not ready."""
-        return self.inject(kinds.Unready(target, container=container, future=future), for_s)
-
-    def slow_start(
-        self, target: Targets, delay_s: float, *, future: bool = False, for_s: float | None = None
-    ) -> FaultHandle:
-        """Delay each container start in matching pods."""
-        return self.inject(kinds.SlowStart(target, delay_s, future=future), for_s)
-
-    def pull_failure(
-        self, target: Targets, *, future: bool = False, for_s: float | None = None
-    ) -> FaultHandle:
-        """Fail each image pull of matching pods."""
-        return self.inject(kinds.PullFailure(target, future=future), for_s)
-
-    def pod_failure(
-        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
-    ) -> FaultHandle:
-        """End pods' containers and keep them down. ``PodFailure`` lists the ``fields``."""
-        return self.inject(kinds.PodFailure(target, **fields), for_s)
-
-    # Operations
-
-    def drain(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Cordon nodes and evict their pods; ``handle.pending`` has those that are left."""
-        return self.inject(kinds.Drain(target), for_s)
-
-    def rollout_restart(self, target: Targets) -> FaultHandle:
-        """Restart workloads such as ``deployment/shop/web``. It is over once the rollout begins."""
-        return self.inject(kinds.RolloutRestart(target))
 
     # API
 

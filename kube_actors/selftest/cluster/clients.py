@@ -13,7 +13,7 @@ import orjson
 
 from kube_actors.actor import ActorError, ActorSystem, Overloaded, Unreachable
 from kube_actors.api import StatusError
-from kube_actors.checkers.linearizability import CasRegister, Event, Verdict, check, explain
+from kube_actors.checkers.linearizability import Event
 from kube_actors.client import ApiRequest, Client
 from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER
 from kube_actors.invariants import Violations
@@ -22,7 +22,6 @@ from kube_actors.selftest.cluster.history import History, Object
 from kube_actors.selftest.harness import LoggedNetwork
 
 REGISTERS = 3
-CHECK_STEPS_MAX = 2_000_000
 NAMESPACE = "default"
 _DEFINITE_FAILURE_CODES = (409, 404, 422, 429, 503)
 
@@ -156,13 +155,6 @@ class Registers:
         except ActorError:
             outcome = "info"
         self._record_event(process, outcome, function, value, name)
-
-    def check(self, violations: Violations) -> None:
-        """Check ``registers-linearizable`` on the whole history; undecided counts as a pass."""
-        model = CasRegister()
-        result = check(self.events, model, steps_max=CHECK_STEPS_MAX, explain=True)
-        if result.verdict is Verdict.NOT:
-            violations.report("registers-linearizable", explain(result, model))
 
     def _record_event(self, process: str, type: str, function: str, value: Any, key: str) -> None:
         self.events.append(Event(process, type, function, value, key, f"{len(self.events) + 1}"))

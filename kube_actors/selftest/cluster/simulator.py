@@ -58,6 +58,7 @@ from kube_actors.simulation import determinism
 
 EPOCH_S = 1_767_225_600.0
 CHECK_S = 0.25
+CHECK_STEPS_MAX = 2_000_000
 COLLECT_TURNS = 80
 NODE_CPU_M = 1000 * int(DEFAULT_CAPACITY["cpu"])
 WATCHED = (("pods", "core/pods"), ("configmaps", "core/configmaps"))
@@ -189,7 +190,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             observing(self.history, self._must_be_silent),
         ):
             self.execute()
-        self.registers.check(self.violations)
+        self._check_registers(self.registers.events, CHECK_STEPS_MAX)
 
     def fork(
         self, at_step: int, then: Part | None = None, *, schedule: Schedule | None = None
@@ -266,7 +267,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         self._injector = self.injector = ClusterInjector(
             self.cluster, self.network, self._disks, self._entries, self.plan.shape.faults_s
         )
-        self.tasks.start_soon(self._check_periodically)
+        self.tasks.start_soon(self._check_periodically, CHECK_S, COLLECT_TURNS)
         self.tasks.start_soon(self._await_fork, self.injector)
         for part in self.plan.setup:
             await part(self)
@@ -382,16 +383,6 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     async def _run_part(self, part: Part) -> None:
         await part(self)
-
-    async def _check_periodically(self) -> None:
-        """Run the pending checks periodically, and collect garbage less often."""
-        check_count = 0
-        while True:
-            await anyio.sleep(CHECK_S)
-            check_count += 1
-            self.settle()
-            if check_count % COLLECT_TURNS == 0:
-                determinism.collect()
 
     def settle(self, *, final: bool = False) -> None:
         """Run the checks for which the history is complete."""

@@ -4,9 +4,18 @@ It has their base classes and fault patterns, a logging network, a faulty disk w
 mutants, a crash monitor and the store's coverage points.
 """
 
-from kube_actors.campaign import describe_exception
 from kube_actors.selftest.harness.disk import DiskOperation, SimulatedDisk
-from kube_actors.selftest.harness.disk_bugs import drops_synced_writes, opens_corrupt_log
+from kube_actors.selftest.harness.disk_bugs import (
+    drops_synced_writes,
+    opens_corrupt_log,
+    rebuilds_with_old_member_id,
+)
+from kube_actors.selftest.harness.history import (
+    FIRST_REVISION,
+    ReportedHistory,
+    describe_events,
+    same_events,
+)
 from kube_actors.selftest.harness.injector import (
     DAMAGING,
     POWER_OFF_S,
@@ -31,18 +40,22 @@ __all__ = [
     "DAMAGING",
     "DISK_PATTERNS",
     "DiskOperation",
+    "FIRST_REVISION",
     "LoggedNetwork",
     "NETWORK_PATTERNS",
     "PERMANENT_PATTERNS",
     "POWER_OFF_S",
     "PROCESS_PATTERNS",
     "Pattern",
+    "ReportedHistory",
     "STORE_COVERAGE_POINTS",
     "ScheduleInjector",
     "SimulatedDisk",
     "damage_disk",
-    "describe_exception",
+    "describe_events",
     "drops_synced_writes",
     "lane_of",
     "opens_corrupt_log",
+    "rebuilds_with_old_member_id",
+    "same_events",
 ]

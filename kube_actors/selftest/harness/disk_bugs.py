@@ -5,7 +5,7 @@ from typing import Any
 import anyio
 
 from kube_actors.raft import HardState
-from kube_actors.simulation import Patch
+from kube_actors.simulation import Patch, inside
 from kube_actors.store import MemoryDisk
 
 
@@ -30,3 +30,15 @@ def opens_corrupt_log(patch: Patch) -> None:
         return await original(self)
 
     patch.setattr(MemoryDisk, "open", open_truncated)
+
+
+def rebuilds_with_old_member_id(patch: Patch) -> None:
+    """A member whose log is lost silently restarts empty under its old identity."""
+
+    async def replace(actor: Any, config: Any, old_id: int) -> int:
+        await anyio.lowlevel.checkpoint()
+        return old_id
+
+    maintenance = inside("kube_actors.store.member.maintenance")
+    patch.setattr(inside("kube_actors.store.group.rebuild"), "_replace", replace)
+    patch.setattr(maintenance.Maintenance, "_register_start", lambda self: None)

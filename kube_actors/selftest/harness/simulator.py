@@ -2,14 +2,16 @@
 
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import count
 
 import anyio
 
 from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording, describe_exception
+from kube_actors.checkers.linearizability import CasRegister, Event, Verdict, check, explain
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
@@ -54,6 +56,7 @@ class ActorSimulation(ABC):
         self.simulated_s = 0.0
         self._recording = recording
         self._until = until
+        self._checked = set(invariants)
         self._injector: ScheduleInjector | None = None
         self._scope: anyio.CancelScope | None = None
 
@@ -93,8 +96,27 @@ class ActorSimulation(ABC):
             is_loop = record.exc_info and isinstance(record.exc_info[1], determinism.Livelock)
             self.violations.report("time-passes" if is_loop else "crash", text)
 
+    @abstractmethod
+    def settle(self, *, final: bool = False) -> None:
+        """Run the checks for which the history is complete."""
+
+    async def _check_periodically(self, period_s: float, checks_per_collection: int) -> None:
+        for number in count(1):
+            await anyio.sleep(period_s)
+            self.settle()
+            if number % checks_per_collection == 0:
+                determinism.collect()
+
+    def _check_registers(self, events: Sequence[Event], steps_max: int) -> None:
+        """Check ``registers-linearizable``. An undecided history does not count as checked."""
+        result = check(events, CasRegister(), steps_max=steps_max, explain=True)
+        if result.verdict is Verdict.NOT:
+            self.violations.report("registers-linearizable", explain(result, CasRegister()))
+        elif result.verdict is Verdict.UNDECIDED:
+            self._checked.discard("registers-linearizable")
+
     def _evidence(self) -> Evidence:
-        evidence = Evidence(withheld=len(self.withheld), checked=set(self.violations.invariants))
+        evidence = Evidence(withheld=len(self.withheld), checked=self._checked)
         if self._injector:
             evidence.add(self._injector.evidence)
         return evidence

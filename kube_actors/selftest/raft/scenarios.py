@@ -3,7 +3,7 @@
 ``raft-bench`` is the benchmark's workload.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from hashlib import sha256
 from random import Random
@@ -55,40 +55,18 @@ from kube_actors.selftest.raft.swarm import (
     draw_reads,
     draw_sequences,
 )
-from kube_actors.selftest.scenario import Run, register
+from kube_actors.selftest.scenario import Run, SwarmScenario, register
 from kube_actors.selftest.schedule import check_schedule
 
 DrawSchedule = Callable[[Random, SwarmConfig], Schedule]
 
 
 @frozen
-class RaftScenario:
-    """A named Raft simulation that generates its configuration and its faults from a seed.
+class RaftScenario(SwarmScenario[SwarmConfig]):
+    """A named simulation of a Raft group. ``member_type`` replaces ``SimulatedMember``."""
 
-    ``draw`` generates the configuration, and then ``draw_faults`` the faults, from one ``Random``.
-    ``member_type`` replaces ``SimulatedMember``.
-    """
-
-    name: str
-    summary: str
-    draw: Callable[[Random], SwarmConfig]
-    draw_faults: DrawSchedule
     member_type: type[SimulatedMember] | None = None
     catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("raft-sim")
-
-    def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
-        """Generate the configuration and the faults of a seed."""
-        random = Random(f"{self.name}/{seed}")
-        swarm = self.draw(random)
-        return swarm, self.draw_faults(random, swarm).until(swarm.faults_s)
-
-    def schedules(self, seed: int) -> Iterator[Schedule]:
-        """Yield the seed's schedule, and then others for the same configuration."""
-        swarm, first_schedule = self.prepare(seed)
-        yield first_schedule
-        random = Random(f"{self.name}/{seed}/others")
-        while True:
-            yield self.draw_faults(random, swarm).until(swarm.faults_s)
 
     def run(
         self,

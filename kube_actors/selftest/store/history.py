@@ -1,83 +1,31 @@
-"""The store's history as its members report it: the ground truth for all checkers.
-
-Pure. The first member to report a revision defines it and the others must agree. It keeps every
-revision, including compacted ones.
-"""
+"""The versions of each key in the history of a simulated store. Pure."""
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from operator import attrgetter
 
 from kube_actors.invariants import Violations
+from kube_actors.selftest.harness import ReportedHistory
 from kube_actors.store import Event, EventType, KeyValue
-
-FIRST_REVISION = 1
-"""The revision of an empty store, as in etcd."""
 
 _MOD_REVISION = attrgetter("mod_revision")
 
 
-class History:
-    """All revisions up to ``revision``; ``applied`` is the newest that each member reported."""
+class History(ReportedHistory):
+    """All revisions up to ``revision``, which advances only once all earlier ones are known."""
 
     def __init__(self, violations: Violations) -> None:
-        self.revision = FIRST_REVISION
-        self.applied: dict[int, int] = {}
-        self.events: dict[int, tuple[Event, ...]] = {}
+        super().__init__(violations, "history-whole")
         self.listeners: list[Callable[[Event], None]] = []
-        self._violations = violations
         self._keys: dict[bytes, list[KeyValue]] = {}
 
-    def record(self, slot: int, revision: int, events: Iterable[Event]) -> None:
-        """Record the events that a member applied since its last report, up to ``revision``."""
-        applied = self.applied.get(slot, FIRST_REVISION)
-        by_revision: dict[int, list[Event]] = {}
-        for event in events:
-            by_revision.setdefault(event.kv.mod_revision, []).append(event)
-        for event_revision, revision_events in by_revision.items():
-            if event_revision != applied + 1:
-                self._report_mismatch(slot, f"went from revision {applied} to {event_revision}")
-            if event_revision > applied:
-                applied = event_revision
-                self._append_or_compare(slot, event_revision, tuple(revision_events))
-        if revision > applied:
-            self._report_mismatch(slot, f"is at revision {revision} but reported only {applied}")
-        self.applied[slot] = max(applied, revision)
-
-    def on_compacted(self, slot: int, compacted: int) -> None:
-        """Note that a member has compacted its history, and reports only what follows."""
-        self.applied[slot] = max(self.applied.get(slot, FIRST_REVISION), compacted - 1)
-
-    def replaced(self, slot: int) -> None:
-        """Note that a new member starts in this slot, from the first revision."""
-        self.applied.pop(slot, None)
-
-    def _report_mismatch(self, slot: int, text: str) -> None:
-        lane = f"store/{slot}"
-        self._violations.report("history-whole", f"{lane} {text}", object=lane)
-
-    def _append_or_compare(self, slot: int, revision: int, events: tuple[Event, ...]) -> None:
-        """Add a revision at its first report; require later reports to have the same events.
-
-        ``self.revision`` and the listeners advance only once all earlier revisions are known.
-        """
-        recorded = self.events.get(revision)
-        if recorded is None:
-            self.events[revision] = events
-            while self.revision + 1 in self.events:
-                self.revision += 1
-                for event in self.events[self.revision]:
-                    self._add_version(event)
-                    for listener in self.listeners:
-                        listener(event)
-        elif [(event.type, event.kv) for event in recorded] != [
-            (event.type, event.kv) for event in events
-        ]:
-            self._report_mismatch(
-                slot,
-                f"has {describe_events(events)} at revision {revision},"
-                f" another {describe_events(recorded)}",
-            )
+    def _append(self, revision: int) -> None:
+        while self.revision + 1 in self.events:
+            self.revision += 1
+            for event in self.events[self.revision]:
+                self._add_version(event)
+                for listener in self.listeners:
+                    listener(event)
 
     def _add_version(self, event: Event) -> None:
         """Add a version of a key, and check its version and creation revision."""
@@ -92,7 +40,7 @@ class History:
                     f"{kv.key!r} at revision {kv.mod_revision} says created {kv.create_revision},"
                     f" version {kv.version}; it should be {created} and {version}"
                 )
-                self._violations.report("history-whole", text)
+                self.violations.report("history-whole", text)
         versions.append(kv)
 
     # Queries.
@@ -125,8 +73,3 @@ def covers(key: bytes, end: bytes, candidate: bytes) -> bool:
     if not end:
         return candidate == key
     return candidate >= key and (end == b"\0" or candidate < end)
-
-
-def describe_events(events: Sequence[Event]) -> str:
-    """Describe the changes of a revision for a report."""
-    return ", ".join(f"{event.type} {event.kv.key.decode()}" for event in events) or "nothing"

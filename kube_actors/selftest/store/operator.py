@@ -157,7 +157,7 @@ class Operator:
                 member_id = await self._member_id_in(slot, 0)
             if member_id:
                 await self._group.settle(slot, member_id)
-                self._history.replaced(slot.at)
+                self._history.begins(slot.at)
 
     async def _member_id_in(self, slot: MemberSlot, default: int) -> int:
         """Find out which member belongs in a slot after a change with an unknown outcome.

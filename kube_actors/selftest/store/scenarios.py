@@ -1,6 +1,6 @@
 """The built-in store scenarios: each pairs a swarm configuration with a fault generator."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from random import Random
 from typing import ClassVar, Final
@@ -9,7 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
 from kube_actors.faults import Schedule, supported_faults
-from kube_actors.selftest.scenario import Run, register
+from kube_actors.selftest.scenario import Run, SwarmScenario, register
 from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.selftest.store.faults import (
     CLIENTS,
@@ -27,29 +27,11 @@ DrawSchedule = Callable[[Random, SwarmConfig], Schedule]
 
 
 @frozen
-class StoreScenario:
-    """A ``Scenario`` whose configuration and faults are generated from one ``Random``."""
+class StoreScenario(SwarmScenario[SwarmConfig]):
+    """A named simulation of a store."""
 
-    name: str
-    summary: str
-    draw: Callable[[Random], SwarmConfig]
-    draw_faults: DrawSchedule
     backend: str = "asyncio"
     catalogue_faults: ClassVar[tuple[str, ...]] = supported_faults("store-sim")
-
-    def prepare(self, seed: int) -> tuple[SwarmConfig, Schedule]:
-        """Generate the configuration and the faults of a seed."""
-        random = Random(f"{self.name}/{seed}")
-        swarm = self.draw(random)
-        return swarm, self.draw_faults(random, swarm)
-
-    def schedules(self, seed: int) -> Iterator[Schedule]:
-        """Yield the seed's schedule, and then others for the same configuration."""
-        swarm, first_schedule = self.prepare(seed)
-        yield first_schedule
-        random = Random(f"{self.name}/{seed}/others")
-        while True:
-            yield self.draw_faults(random, swarm)
 
     def run(
         self,

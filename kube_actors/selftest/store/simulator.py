@@ -12,9 +12,13 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, ActorError, ActorSystem, Supervisor
 from kube_actors.campaign import Recording, captured_logs, describe_exception
-from kube_actors.checkers.linearizability import CasRegister, Verdict, check, explain
 from kube_actors.faults import Schedule
-from kube_actors.selftest.harness import STORE_COVERAGE_POINTS, ActorSimulation, SimulatedDisk
+from kube_actors.selftest.harness import (
+    FIRST_REVISION,
+    STORE_COVERAGE_POINTS,
+    ActorSimulation,
+    SimulatedDisk,
+)
 from kube_actors.selftest.schedule import entries_of
 from kube_actors.selftest.store.checkers import (
     SEGMENT_BYTES,
@@ -26,7 +30,7 @@ from kube_actors.selftest.store.checkers import (
 )
 from kube_actors.selftest.store.faults import StoreInjector, spares
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
-from kube_actors.selftest.store.history import FIRST_REVISION, History
+from kube_actors.selftest.store.history import History
 from kube_actors.selftest.store.invariants import INVARIANTS
 from kube_actors.selftest.store.liveness import recover
 from kube_actors.selftest.store.operator import Operator
@@ -93,7 +97,7 @@ class StoreSimulation(ActorSimulation):
         with self._monitored(), captured_logs(self.logged):
             determinism.run(self._main, backend=self.backend, seed=self.seed)
             self._check_files()
-        self._check_registers()
+        self._check_registers(self.requests.events, LINEARIZABILITY_STEPS_MAX)
 
     def _damaged(self) -> tuple[int, ...]:
         return self.group.damaged if hasattr(self, "group") else ()
@@ -142,7 +146,7 @@ class StoreSimulation(ActorSimulation):
             self._injector = self.injector
             for slot_id in self.swarm.slots:
                 background.start_soon(self._observe, system, self.group.slots[slot_id])
-            background.start_soon(self._check_periodically)
+            background.start_soon(self._check_periodically, CHECK_S, _CHECKS_PER_COLLECTION)
             self.group.found()
             async with anyio.create_task_group() as users:
                 self._start_clients(system, background, users)
@@ -239,15 +243,6 @@ class StoreSimulation(ActorSimulation):
             async for item in WholeRevisions(items):
                 self.history.record(slot.at, item.revision, item.events)
 
-    async def _check_periodically(self) -> None:
-        check_count = 0
-        while True:
-            await anyio.sleep(CHECK_S)
-            self.settle()
-            check_count += 1
-            if check_count % _CHECKS_PER_COLLECTION == 0:
-                determinism.collect()
-
     def settle(self, *, final: bool = False) -> None:
         """Run the checks for which the history is complete."""
         self._now_s()
@@ -280,14 +275,3 @@ class StoreSimulation(ActorSimulation):
                     f"{slot.address}'s log in segments of {self.segment_bytes} bytes: {difference}"
                 )
                 self.violations.report("files-faithful", text, object=slot.address)
-
-    def _check_registers(self) -> None:
-        """Check ``registers-linearizable`` on the whole history; undecided counts as a pass."""
-        judgement = check(
-            self.requests.events,
-            CasRegister(),
-            steps_max=LINEARIZABILITY_STEPS_MAX,
-            explain=True,
-        )
-        if judgement.verdict is Verdict.NOT:
-            self.violations.report("registers-linearizable", explain(judgement, CasRegister()))

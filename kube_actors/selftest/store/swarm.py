@@ -10,8 +10,6 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-SLOTS_MAX = 7
-
 
 @frozen(kw_only=True)
 class SwarmConfig:

@@ -4,6 +4,7 @@ A mutant changes the code only inside ``injected``. Only the invariants that it 
 finding it.
 """
 
-from kube_actors.selftest.cluster.mutants.catalogue import MUTANTS
+from kube_actors.selftest.cluster.mutants import control_plane  # noqa: F401
+from kube_actors.selftest.cluster.mutants.scenarios import MUTANTS
 
 __all__ = ["MUTANTS"]

@@ -1,6 +1,7 @@
 """Mutants of the code that drives ``Raft``: each neglects one duty, such as persisting a vote."""
 
 from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 from attrs import evolve
 
@@ -8,10 +9,13 @@ from kube_actors.raft import Entry, HardState, Ready, Snapshot
 from kube_actors.selftest.mutant import Patch
 from kube_actors.selftest.raft.group import SimulatedGroup
 from kube_actors.selftest.raft.member import SimulatedMember
+from kube_actors.selftest.raft.mutants.scenarios import mutant
 from kube_actors.selftest.raft.registers import Operation, Registers
 from kube_actors.selftest.raft.simulator import RaftSimulation
 from kube_actors.selftest.raft.wal import Frame, WriteAheadLog, replay_frames
 from kube_actors.simulation.protocol import Disk, Host
+
+_Member = TypeVar("_Member", bound=SimulatedMember)
 
 
 def drives(member_type: type[SimulatedMember]) -> Callable[[Patch], None]:
@@ -30,6 +34,17 @@ def drives(member_type: type[SimulatedMember]) -> Callable[[Patch], None]:
     return apply
 
 
+def _driver(*arguments: object) -> Callable[[type[_Member]], type[_Member]]:
+    """Like ``mutant``, for a faulty subclass of ``SimulatedMember``."""
+
+    def add(member_type: type[_Member]) -> type[_Member]:
+        mutant(*arguments)(drives(member_type))
+        return member_type
+
+    return add
+
+
+@_driver("forgets its vote", "paper, figure 2: votedFor is persistent", "raft-5", 60)
 class ForgetsItsVote(SimulatedMember):
     """The vote is written, and lost at a restart."""
 
@@ -39,6 +54,7 @@ class ForgetsItsVote(SimulatedMember):
         return HardState(hard_state.term, 0, hard_state.commit), snapshot, entries
 
 
+@_driver("never writes its vote", "paper, figure 2: votedFor is persistent", "raft-5", 60)
 class NeverWritesItsVote(SimulatedMember):
     """The vote is never persisted, so the disk says that the member has not voted."""
 
@@ -50,6 +66,12 @@ class NeverWritesItsVote(SimulatedMember):
         return super().frame(ready)
 
 
+@_driver(
+    "acknowledges before the fsync",
+    "paper, figure 2: updated on stable storage before responding",
+    "raft-5",
+    60,
+)
 class AnswersBeforeTheDisk(SimulatedMember):
     """Acknowledgements leave before the fsync."""
 
@@ -59,6 +81,7 @@ class AnswersBeforeTheDisk(SimulatedMember):
         self.send_all(ready.messages_after_persist)
 
 
+@_driver("loses its last entry", "paper, figure 2: the log is persistent", "raft-5", 60)
 class LosesItsLastEntry(SimulatedMember):
     """A restart takes back the last entry that was written."""
 
@@ -68,6 +91,12 @@ class LosesItsLastEntry(SimulatedMember):
         return hard_state, snapshot, entries[:-1] if entries else entries
 
 
+@mutant(
+    "truncates its log at a corrupt record",
+    "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
+    "raft-storage",
+    120,
+)
 def truncates_at_damage(patch: Patch) -> None:
     """Recovery treats a corrupt frame as a torn tail, and drops acknowledged entries after it."""
 
@@ -81,6 +110,12 @@ def truncates_at_damage(patch: Patch) -> None:
     patch.setattr(WriteAheadLog, "recover", recover)
 
 
+@mutant(
+    "recovers an entry from a torn write",
+    "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
+    "raft-storage",
+    120,
+)
 def keeps_a_torn_tail(patch: Patch) -> None:
     """Recovery accepts the incomplete entry of a torn write."""
 
@@ -93,6 +128,12 @@ def keeps_a_torn_tail(patch: Patch) -> None:
     patch.setattr(WriteAheadLog, "recover", recover)
 
 
+@mutant(
+    "tries a failed flush again",
+    "Rebello et al., Can Applications Recover from fsync Failures?, ATC 2020",
+    "raft-storage",
+    120,
+)
 def retries_a_failed_fsync(patch: Patch) -> None:
     """A failed fsync is retried and reports success, although its data is lost."""
     fail_sync = SimulatedGroup.fail_sync
@@ -119,12 +160,14 @@ class AppliesTwice(Registers):
         return super().apply(operation, index)
 
 
+@_driver("applies a request twice", "paper §8, thesis 6.3", "raft-5", 60)
 class WithoutSessions(SimulatedMember):
     """A request that is in the log twice has its effect twice."""
 
     registers_type = AppliesTwice
 
 
+@_driver("reads before applying", "thesis 6.4, step 4", "raft-reads", 120)
 class ReadsTooEarly(SimulatedMember):
     """A read is answered as soon as its index is known, before that is applied."""
 
@@ -134,6 +177,7 @@ class ReadsTooEarly(SimulatedMember):
         super().answer_reads()
 
 
+@_driver("reads without ReadIndex", "paper §8, thesis 6.4", "raft-5", 60)
 class ReadsWithoutReadIndex(SimulatedMember):
     """A read is served from the member's local state, without a read index."""
 
@@ -147,6 +191,7 @@ class ReadsWithoutReadIndex(SimulatedMember):
         return super().pump()
 
 
+@_driver("forgets sessions in snapshots", "thesis 6.3", "raft-membership", 120)
 class ForgetsSessionsInSnapshots(SimulatedMember):
     """A snapshot holds the registers, and not which requests were applied."""
 
@@ -156,6 +201,9 @@ class ForgetsSessionsInSnapshots(SimulatedMember):
         self.registers.last.clear()
 
 
+@mutant(
+    "restarts empty under its old ID", "paper, figure 2: the log is persistent", "raft-stories", 120
+)
 def restarts_empty_with_old_id(patch: Patch) -> None:
     """A member that lost its disk restarts with an empty log and its old ID."""
     retire = SimulatedGroup.retire

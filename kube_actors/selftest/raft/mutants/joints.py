@@ -4,12 +4,14 @@ from typing import Any
 
 from kube_actors.raft import EntryType, Quorum, RaftState
 from kube_actors.selftest.mutant import Patch, inside
+from kube_actors.selftest.raft.mutants.scenarios import mutant
 
 following = inside("kube_actors.raft.rules.following")
 membership = inside("kube_actors.raft.rules.membership")
 reads = inside("kube_actors.raft.rules.reads")
 
 
+@mutant("check-quorum ignores outgoing voters", "paper §6; thesis 6.2", "raft-joint", 60)
 def check_quorum_ignores_outgoing_voters(patch: Patch) -> None:
     """Check-quorum counts the outgoing voters as active, even if they do not respond."""
     answering = RaftState.answering
@@ -21,6 +23,7 @@ def check_quorum_ignores_outgoing_voters(patch: Patch) -> None:
     patch.setattr(RaftState, "answering", active_or_outgoing)
 
 
+@mutant("ReadIndex ignores outgoing voters", "paper §6; thesis 6.4", "raft-joint", 120)
 def read_index_ignores_outgoing_voters(patch: Patch) -> None:
     """A read is confirmed by the incoming voters alone."""
 
@@ -35,6 +38,7 @@ def read_index_ignores_outgoing_voters(patch: Patch) -> None:
     patch.setattr(reads, "_finish_rounds", finish_rounds)
 
 
+@mutant("leases ignore outgoing voters", "paper §6; thesis 6.4.1", "raft-joint", 200)
 def lease_ignores_outgoing_voters(patch: Patch) -> None:
     """A lease is granted by the incoming voters alone."""
 
@@ -45,6 +49,7 @@ def lease_ignores_outgoing_voters(patch: Patch) -> None:
     patch.setattr(reads, "leads_by_lease", leads_by_lease)
 
 
+@mutant("elections ignore outgoing voters", "paper §6", "raft-joint", 60)
 def election_ignores_outgoing_voters(patch: Patch) -> None:
     """The incoming voters alone elect a leader."""
     vote_result = Quorum.vote_result
@@ -55,6 +60,7 @@ def election_ignores_outgoing_voters(patch: Patch) -> None:
     patch.setattr(Quorum, "vote_result", vote_result_incoming)
 
 
+@mutant("commits ignore outgoing voters", "paper §6", "raft-joint", 60)
 def commit_ignores_outgoing_voters(patch: Patch) -> None:
     """The incoming voters alone commit an entry."""
     committed_index = Quorum.committed_index
@@ -65,11 +71,18 @@ def commit_ignores_outgoing_voters(patch: Patch) -> None:
     patch.setattr(Quorum, "committed_index", committed_incoming)
 
 
+@mutant("snapshots a later configuration", "paper §7", "raft-membership", 60)
 def snapshots_latest_config(patch: Patch) -> None:
     """A snapshot names the newest configuration in the log, though its index lies before it."""
     patch.setattr(membership, "config_as_of", lambda raft, index: raft.configs[-1][1])
 
 
+@mutant(
+    "keeps a truncated configuration",
+    "paper §6: the latest configuration in its log",
+    "raft-membership",
+    300,
+)
 def keeps_truncated_config(patch: Patch) -> None:
     """A configuration whose entry was replaced by others stays in force."""
     follow_entries = membership.follow_entries

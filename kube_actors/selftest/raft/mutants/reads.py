@@ -11,6 +11,7 @@ from kube_actors.raft import (
     Sessions,
 )
 from kube_actors.selftest.mutant import Patch, inside
+from kube_actors.selftest.raft.mutants.scenarios import mutant
 
 election = inside("kube_actors.raft.rules.election")
 lease = inside("kube_actors.raft.lease")
@@ -21,6 +22,7 @@ roles = inside("kube_actors.raft.rules.roles")
 state = inside("kube_actors.raft.state")
 
 
+@mutant("reads without asking a quorum", "thesis 6.4, step 3", "raft-5", 60)
 def reads_without_quorum(patch: Patch) -> None:
     """A leader serves reads without confirming its leadership with a quorum."""
 
@@ -36,6 +38,7 @@ def reads_without_quorum(patch: Patch) -> None:
     patch.setattr(replication, "begin_round", begin_round)
 
 
+@mutant("reads before its first commit", "thesis 6.4, step 1", "raft-reads", 120)
 def reads_before_its_first_commit(patch: Patch) -> None:
     """A new leader answers reads before it knows what was committed before it."""
     become_leader = roles.become_leader
@@ -47,6 +50,7 @@ def reads_before_its_first_commit(patch: Patch) -> None:
     patch.setattr(election, "become_leader", become_leader_at_once)
 
 
+@mutant("reads by lease after a transfer", "thesis 6.4.1", "handed-over", 100)
 def reads_by_lease_after_a_transfer(patch: Patch) -> None:
     """A leader that has sent TimeoutNow still serves lease reads."""
     holders = lease.Lease.holders
@@ -58,6 +62,7 @@ def reads_by_lease_after_a_transfer(patch: Patch) -> None:
     patch.setattr(lease.Lease, "holders", holders_anyway)
 
 
+@mutant("confirms a read with a stale heartbeat", "thesis 6.4, step 3", "late-answers", 60)
 def confirms_read_with_stale_heartbeat(patch: Patch) -> None:
     """The reply to an older heartbeat confirms a read that arrived after it was sent."""
     answered_round = reads.answered_round
@@ -68,6 +73,7 @@ def confirms_read_with_stale_heartbeat(patch: Patch) -> None:
     patch.setattr(replication, "answered_round", acknowledge_latest_round)
 
 
+@mutant("accepts a stale ReadIndex reply", "thesis 6.4", "reboots", 60)
 def accepts_stale_read_index_reply(patch: Patch) -> None:
     """A member accepts a ReadIndex reply that was meant for its previous incarnation."""
 
@@ -77,6 +83,7 @@ def accepts_stale_read_index_reply(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", ReadIndexReply, on_read_index_reply)
 
 
+@mutant("starts a lease at an unanswered heartbeat", "thesis 6.4.1", "late-answers", 60)
 def leases_from_the_newest_round(patch: Patch) -> None:
     """A lease is counted from the newest heartbeat sent, not from the one that was answered."""
 
@@ -87,11 +94,13 @@ def leases_from_the_newest_round(patch: Patch) -> None:
     patch.setattr(lease.Lease, "answered", answered)
 
 
+@mutant("ignores clock drift in leases", "thesis 6.4.1", "silenced", 150)
 def ignores_clock_drift(patch: Patch) -> None:
     """The length of a lease has no margin for clock drift."""
     patch.setattr(lease, "lease_ticks", lambda config: config.election_ticks - 2)
 
 
+@mutant("votes during a lease", "thesis 6.4.1, 4.2.3", "forgotten", 60)
 def votes_during_lease(patch: Patch) -> None:
     """A voter that forgets its leader votes at once, even under lease reads."""
 
@@ -105,6 +114,7 @@ def votes_during_lease(patch: Patch) -> None:
     patch.setattr(election, "forget_leader", forget_leader)
 
 
+@mutant("performs a duplicate again", "thesis 6.3", "raft-5", 60)
 def reapplies_duplicate_request(patch: Patch) -> None:
     """A session does not cache its replies, so a duplicate request is applied again."""
     apply = Sessions.apply
@@ -125,6 +135,7 @@ def reapplies_duplicate_request(patch: Patch) -> None:
     patch.setattr(Sessions, "apply", apply_and_forget)
 
 
+@mutant("reapplies an acknowledged request", "thesis 6.3", "repeating", 60)
 def reapplies_acknowledged_request(patch: Patch) -> None:
     """A repeated request whose response the client has released is executed again."""
     apply = Sessions.apply
@@ -146,6 +157,7 @@ def reapplies_acknowledged_request(patch: Patch) -> None:
     patch.setattr(Sessions, "apply", apply_anyway)
 
 
+@mutant("loses replies in snapshots", "thesis 6.3", "raft-5", 60)
 def loses_replies_in_snapshots(patch: Patch) -> None:
     """A snapshot holds the sessions, but not their cached replies."""
     restore = Sessions.restore
@@ -158,6 +170,7 @@ def loses_replies_in_snapshots(patch: Patch) -> None:
     patch.setattr(Sessions, "restore", restore_without_replies)
 
 
+@mutant("votes during a lease after a restart", "thesis 6.4.1", "restarted", 60)
 def votes_during_lease_after_restart(patch: Patch) -> None:
     """A restarted voter votes at once, although the leader's lease may still be valid."""
     lease_class = lease.Lease
@@ -168,6 +181,7 @@ def votes_during_lease_after_restart(patch: Patch) -> None:
     patch.setattr(state, "Lease", lease_without_promise)
 
 
+@mutant("reads by lease after an aborted transfer", "thesis 6.4.1", "late-word", 200)
 def reads_by_lease_after_aborted_transfer(patch: Patch) -> None:
     """A leader that aborted a transfer serves lease reads while its TimeoutNow is in flight."""
     tick_leader = replication.tick_leader
@@ -181,6 +195,7 @@ def reads_by_lease_after_aborted_transfer(patch: Patch) -> None:
     patch.setattr(replication, "tick_leader", tick_and_repair)
 
 
+@mutant("loses the order of sessions", "thesis 6.3", "raft-5", 120)
 def loses_the_order_of_sessions(patch: Patch) -> None:
     """A snapshot holds sessions, and not which of them was used least recently."""
     restore = Sessions.restore

@@ -19,6 +19,7 @@ from kube_actors.raft import (
     VoteResult,
 )
 from kube_actors.selftest.mutant import Patch, inside
+from kube_actors.selftest.raft.mutants.scenarios import mutant
 
 election = inside("kube_actors.raft.rules.election")
 following = inside("kube_actors.raft.rules.following")
@@ -29,7 +30,16 @@ raft_module = inside("kube_actors.raft.raft")
 reads = inside("kube_actors.raft.rules.reads")
 replication = inside("kube_actors.raft.rules.replication")
 
+_WHY_TAIL_COMMIT_IS_HARMLESS = (
+    "with this leader, an append never stops short of where two logs part. It probes from its "
+    "newest entry down to exactly the last one on which both agree, never below it, and each "
+    "append before the first that is accepted carries the entry behind that place, so a follower "
+    "that accepts has cut off what it held of its own. Another leader might send less, so the "
+    "rule stands"
+)
 
+
+@mutant("commits older terms by count", "paper §5.4.2, figure 8", "raft-elections", 120)
 def commits_old_terms(patch: Patch) -> None:
     """A leader commits entries of older terms by counting copies."""
 
@@ -43,6 +53,7 @@ def commits_old_terms(patch: Patch) -> None:
     patch.setattr(replication, "maybe_commit", maybe_commit)
 
 
+@mutant("commits without a majority", "paper §5.3", "raft-5", 60)
 def commits_without_majority(patch: Patch) -> None:
     """An entry is committed on one member fewer than a majority."""
 
@@ -61,6 +72,7 @@ def commits_without_majority(patch: Patch) -> None:
     patch.setattr(quorum, "majority_index", majority_index)
 
 
+@mutant("wins with half of the votes", "paper §5.2", "raft-5", 60)
 def wins_with_half(patch: Patch) -> None:
     """Half of the votes elect."""
 
@@ -72,16 +84,19 @@ def wins_with_half(patch: Patch) -> None:
     patch.setattr(quorum, "_majority_vote", majority_vote)
 
 
+@mutant("truncates on an old append", "paper, figure 2: AppendEntries, step 3", "raft-5", 60)
 def truncates_on_an_old_append(patch: Patch) -> None:
     """A delayed append truncates the entries after it, even if none conflicts."""
     patch.setattr(MemoryLog, "new_entries", lambda self, entries: entries)
 
 
+@mutant("votes for any log", "paper §5.4.1", "raft-elections", 120)
 def votes_for_any_log(patch: Patch) -> None:
     """A vote is given to a candidate whose log is behind."""
     patch.setattr(MemoryLog, "is_up_to_date", lambda self, index, term: True)
 
 
+@mutant("votes twice in a term", "paper §5.2", "raft-elections", 120)
 def votes_twice(patch: Patch) -> None:
     """A voter that knows no leader votes again in the same term."""
     on_vote = election.on_vote
@@ -94,6 +109,7 @@ def votes_twice(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", Vote, on_vote_forgetful)
 
 
+@mutant("counts its own unsynced entries", "thesis 10.2.1", "raft-5", 60)
 def counts_own_unsynced_entries(patch: Patch) -> None:
     """A leader counts its own copy before it is on disk."""
     flush = replication.flush
@@ -107,6 +123,7 @@ def counts_own_unsynced_entries(patch: Patch) -> None:
     patch.setattr(replication, "flush", flush_and_count)
 
 
+@mutant("heartbeats commit too much", "paper, figure 2: AppendEntries, step 5", "raft-5", 60)
 def heartbeats_commit_too_much(patch: Patch) -> None:
     """A heartbeat carries the full commit index, even to a follower that lacks the entries."""
 
@@ -124,6 +141,7 @@ def heartbeats_commit_too_much(patch: Patch) -> None:
     patch.setattr(replication, "broadcast_heartbeat", broadcast)
 
 
+@mutant("appends without a match", "paper §5.3", "raft-5", 60)
 def appends_without_a_match(patch: Patch) -> None:
     """An append is accepted whatever entry comes before it."""
     patch.setattr(
@@ -131,6 +149,7 @@ def appends_without_a_match(patch: Patch) -> None:
     )
 
 
+@mutant("never retries an append", "paper §5.3", "raft-5", 60)
 def never_retries(patch: Patch) -> None:
     """Heartbeat replies do not reveal a lost append, so a follower never catches up."""
 
@@ -140,6 +159,7 @@ def never_retries(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", HeartbeatReply, on_heartbeat_reply)
 
 
+@mutant("stops campaigning before its removal commits", "thesis 4.2.2", "dropping", 60)
 def removed_member_never_campaigns(patch: Patch) -> None:
     """A member stops campaigning before its removal is committed (thesis 4.2.2)."""
     patch.setattr(
@@ -147,6 +167,7 @@ def removed_member_never_campaigns(patch: Patch) -> None:
     )
 
 
+@mutant("skips joint consensus", "paper §6, figure 10", "churn", 720)
 def skips_joint_consensus(patch: Patch) -> None:
     """Several voters change without joint consensus: two majorities that do not overlap."""
     changed = membership.changed
@@ -157,6 +178,7 @@ def skips_joint_consensus(patch: Patch) -> None:
     patch.setattr(membership, "changed", skip_joint_config)
 
 
+@mutant("counts learners", "thesis 4.2.1", "raft-membership", 120)
 def counts_learners(patch: Patch) -> None:
     """A learner is counted as a voter."""
 
@@ -166,6 +188,7 @@ def counts_learners(patch: Patch) -> None:
     patch.setattr(Quorum, "of", classmethod(of))
 
 
+@mutant("uses a fixed election timeout", "paper §5.2", "same-timeouts", 60)
 def uses_fixed_election_timeout(patch: Patch) -> None:
     """Election timeouts are not randomized, so split votes repeat forever."""
 
@@ -176,6 +199,7 @@ def uses_fixed_election_timeout(patch: Patch) -> None:
     patch.setattr(RaftState, "draw_timeout", draw_timeout)
 
 
+@mutant("takes appends of an older term", "paper §5.1", "raft-elections", 120)
 def accepts_stale_term_appends(patch: Patch) -> None:
     """A follower accepts appends of an older term."""
     original = raft_module.settle_term
@@ -186,6 +210,12 @@ def accepts_stale_term_appends(patch: Patch) -> None:
     patch.setattr(raft_module, "settle_term", settle_term)
 
 
+@mutant(
+    "votes before the fsync",
+    "paper, figure 2: updated on stable storage before responding",
+    "raft-5",
+    60,
+)
 def votes_before_fsync(patch: Patch) -> None:
     """A vote leaves before it is on disk."""
     on_vote = election.on_vote
@@ -197,11 +227,19 @@ def votes_before_fsync(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", Vote, on_vote_at_once)
 
 
+@mutant("commits past the last new entry", "paper, figure 2: AppendEntries, step 5", "raft-5", 60)
 def commits_past_last_new_entry(patch: Patch) -> None:
     """A follower adopts the leader's commit index, even beyond the append's last entry."""
     _commits_too_far(patch, capped=False)
 
 
+@mutant(
+    "commits its own tail",
+    "paper, figure 2: AppendEntries, step 5",
+    "raft-elections",
+    100,
+    harmless=_WHY_TAIL_COMMIT_IS_HARMLESS,
+)
 def commits_its_own_tail(patch: Patch) -> None:
     """A follower commits beyond the append's last entry, up to the end of its own log."""
     _commits_too_far(patch, capped=True)
@@ -224,6 +262,9 @@ def _commits_too_far(patch: Patch, *, capped: bool) -> None:
     patch.setitem(raft_module, "_HANDLERS", Append, on_append_too_far)
 
 
+@mutant(
+    "changes voters before its first commit", "Ongaro, raft-dev, July 2015", "raft-crossing", 300
+)
 def changes_before_its_first_commit(patch: Patch) -> None:
     """A leader changes who votes before it has committed anything in its own term."""
     config_entry_data = membership.config_entry_data
@@ -239,6 +280,7 @@ def changes_before_its_first_commit(patch: Patch) -> None:
     patch.setattr(proposals, "config_entry_data", skip_commit_check)
 
 
+@mutant("never aborts a leadership transfer", "thesis 3.10", "dead-heir", 60)
 def never_aborts_transfer(patch: Patch) -> None:
     """A leader that waits for its successor waits for ever, and takes no proposals."""
     tick_leader = replication.tick_leader
@@ -250,6 +292,7 @@ def never_aborts_transfer(patch: Patch) -> None:
     patch.setattr(replication, "tick_leader", tick_without_timeout)
 
 
+@mutant("forgets its vote with its leader", "paper §5.2", "raft-3", 60)
 def forgets_its_vote_with_its_leader(patch: Patch) -> None:
     """A member that forgets its leader also forgets its vote of that term."""
     forget_leader = election.forget_leader
@@ -263,6 +306,7 @@ def forgets_its_vote_with_its_leader(patch: Patch) -> None:
     patch.setattr(election, "forget_leader", forget_leader_and_vote)
 
 
+@mutant("obeys a stale TimeoutNow", "thesis 3.10; paper §5.1", "late-handover", 60)
 def obeys_stale_timeout_now(patch: Patch) -> None:
     """A member obeys a TimeoutNow from a deposed leader."""
     original = raft_module.settle_term
@@ -278,6 +322,7 @@ def obeys_stale_timeout_now(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", TimeoutNow, on_timeout_now)
 
 
+@mutant("marks overwritten entries as durable", "thesis 10.2.1", "overwritten", 60)
 def acknowledges_overwritten_entries(patch: Patch) -> None:
     """A completed write marks as durable the entries that have since replaced its own."""
     truncate = MemoryLog._truncate

@@ -11,6 +11,7 @@ from attrs import evolve
 
 from kube_actors import faults as kinds
 from kube_actors.faults import Entry, Schedule
+from kube_actors.selftest.mutant import Mutant, defines
 from kube_actors.selftest.raft.faults import (
     ISOLATE_LEADER,
     LEADER,
@@ -28,6 +29,7 @@ from kube_actors.selftest.raft.faults import (
 )
 from kube_actors.selftest.raft.scenarios import RaftScenario, only
 from kube_actors.selftest.raft.swarm import SwarmConfig, draw_reads
+from kube_actors.selftest.scenario import find_scenario
 
 
 def _same_timeouts(random: Random) -> SwarmConfig:
@@ -172,3 +174,6 @@ SMALL: Final[Mapping[str, RaftScenario]] = {
     )
 }
 """The scenarios by name."""
+
+MUTANTS: Final[list[Mutant]] = []
+mutant = defines(MUTANTS, lambda name, _: SMALL.get(name) or find_scenario(name))

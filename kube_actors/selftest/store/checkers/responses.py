@@ -11,7 +11,8 @@ from operator import eq, gt, lt, ne
 from attrs import frozen
 
 from kube_actors.invariants import Violations
-from kube_actors.selftest.store.history import History, describe_events
+from kube_actors.selftest.harness import describe_events
+from kube_actors.selftest.store.history import History
 from kube_actors.store import (
     Compare,
     CompareResult,

@@ -6,7 +6,8 @@ Pure. A watch may run ahead of the history, so items wait here until it has caug
 from collections import deque
 
 from kube_actors.invariants import Violations
-from kube_actors.selftest.store.history import History, covers, describe_events
+from kube_actors.selftest.harness import describe_events, same_events
+from kube_actors.selftest.store.history import History, covers
 from kube_actors.store import Event
 
 
@@ -44,9 +45,7 @@ class WatchChecker:
         while self._unchecked and self._unchecked[0][1] <= self._history.revision:
             after, revision, events = self._unchecked.popleft()
             expected = self._history.between(after, revision, self.key, self.end)
-            if [(event.type, event.kv) for event in events] != [
-                (event.type, event.kv) for event in expected
-            ]:
+            if not same_events(events, expected):
                 text = f"{self.name} was shown {describe_events(events)} after revision {after},"
                 text += f" up to {revision}: there was {describe_events(expected)}"
                 self._violations.report("watch-complete", text, object=self.name)

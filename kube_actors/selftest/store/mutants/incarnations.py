@@ -1,22 +1,34 @@
-"""Mutants that weaken the rule that an empty disk must not vote under an ID that has
-voted before.
-"""
+"""Mutants of durability: above all, an empty disk must not vote under an ID that has voted."""
 
 from typing import Any
 
 import attrs
-from anyio import lowlevel
 
-from kube_actors.actor import Actor
+import kube_actors.selftest.store.mutants.scenarios as runs
+from kube_actors.selftest.harness import (
+    drops_synced_writes,
+    opens_corrupt_log,
+    rebuilds_with_old_member_id,
+)
+from kube_actors.selftest.store.mutants.scenarios import mutant
+from kube_actors.selftest.store.scenarios import DISKS_ONLY
 from kube_actors.simulation import Patch, inside
-from kube_actors.store import MemberConfig
 
 handshake = inside("kube_actors.store.group.handshake")
 incarnation = inside("kube_actors.store.group.incarnation")
-rebuild = inside("kube_actors.store.group.rebuild")
-maintenance = inside("kube_actors.store.member.maintenance")
+
+_DURABILITY_SOURCE = "thesis 3.8 and 4.1: what a member promised is on its disk"
 
 
+@mutant(
+    "bootstraps an empty disk after a timeout",
+    _DURABILITY_SOURCE,
+    runs.DISK_LOSS,
+    30,
+    "damage-refused",
+    "write-kept",
+    "history-whole",
+)
 def bootstraps_after_timeout(patch: Patch) -> None:
     """A member that hears nothing for an election timeout assumes that it is an initial member."""
     original = handshake.PeerHandshakes.end_bootstrap
@@ -36,6 +48,7 @@ def bootstraps_after_timeout(patch: Patch) -> None:
     patch.setattr(handshake, "is_restored", lambda *_: False)
 
 
+@mutant("bootstraps after one reply", _DURABILITY_SOURCE, runs.DISK_LOSS, 30)
 def bootstraps_after_one_reply(patch: Patch) -> None:
     """An initial member starts as soon as one other member reports no earlier incarnation."""
 
@@ -49,17 +62,27 @@ def bootstraps_after_one_reply(patch: Patch) -> None:
     patch.setattr(incarnation.Incarnation, "record_confirmation", record_confirmation)
 
 
+@mutant("does not persist its initial peers", _DURABILITY_SOURCE, runs.DISK_LOSS, 30)
 def forgets_peer_incarnations(patch: Patch) -> None:
     """Members do not persist their initial peers, and rely on their applied state instead."""
     patch.setattr(incarnation.Incarnation, "known", lambda self, member, started: started)
 
 
-def rebuilds_with_old_member_id(patch: Patch) -> None:
-    """A member whose log is lost silently restarts empty under its old identity."""
-
-    async def replace(actor: Actor, config: MemberConfig, old_id: int) -> int:
-        await lowlevel.checkpoint()
-        return old_id
-
-    patch.setattr(rebuild, "_replace", replace)
-    patch.setattr(maintenance.Maintenance, "_register_start", lambda self: None)
+mutant(
+    "rebuilds a store member under its old ID",
+    "thesis 4.2: a member that lost its log is another member",
+    DISKS_ONLY,
+    30,
+)(rebuilds_with_old_member_id)
+mutant(
+    "a store's disk forgets what was synced",
+    "paper, figure 2: the log is persistent",
+    DISKS_ONLY,
+    10,
+)(drops_synced_writes)
+mutant(
+    "a store member opens a corrupt log",
+    "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
+    DISKS_ONLY,
+    30,
+)(opens_corrupt_log)

@@ -4,7 +4,10 @@ from typing import Any
 
 from attrs import evolve
 
+import kube_actors.selftest.store.mutants.scenarios as runs
 from kube_actors.actor import Delivery
+from kube_actors.selftest.store.mutants.scenarios import mutant
+from kube_actors.selftest.store.scenarios import CROWDED
 from kube_actors.simulation import Patch, inside
 
 alarms = inside("kube_actors.store.state.alarms")
@@ -20,6 +23,14 @@ leases = inside("kube_actors.store.state.leases")
 replicated = inside("kube_actors.store.state.replicated")
 
 
+@mutant(
+    "serves stale local reads",
+    "etcd: a linearizable read asks a quorum; thesis 6.4",
+    runs.LEADERS,
+    10,
+    "answers-fresh",
+    "registers-linearizable",
+)
 def serves_stale_local_reads(patch: Patch) -> None:
     """Every read is served from the member's own state, however stale that is."""
 
@@ -33,6 +44,7 @@ def serves_stale_local_reads(patch: Patch) -> None:
     patch.setattr(requests.Requests, "read", read)
 
 
+@mutant("reapplies a retried request", "thesis 6.3: a request takes effect once", runs.RESENT, 60)
 def reapplies_retried_request(patch: Patch) -> None:
     """A request that was sent again is applied again."""
     original = sessions.Sessions.admit
@@ -44,11 +56,24 @@ def reapplies_retried_request(patch: Patch) -> None:
     patch.setattr(sessions.Sessions, "admit", admit)
 
 
+@mutant(
+    "a snapshot forgets the sessions",
+    "thesis 6.3: sessions are part of the snapshot",
+    runs.RESENT,
+    60,
+)
 def snapshot_without_sessions(patch: Patch) -> None:
     """A snapshot does not say which requests were applied."""
     patch.setattr(sessions.Sessions, "freeze", lambda self: ())
 
 
+@mutant(
+    "reports a timeout as not applied",
+    "etcd: a timeout says nothing about the outcome",
+    runs.LEADERS,
+    40,
+    "write-once",
+)
 def reports_timeout_as_not_applied(patch: Patch) -> None:
     """A write that was sent and is still undecided is reported as certainly not applied."""
     original = proposals.Proposals.expire
@@ -60,6 +85,14 @@ def reports_timeout_as_not_applied(patch: Patch) -> None:
     patch.setattr(proposals.Proposals, "expire", expire)
 
 
+@mutant(
+    "a lagging watch skips events",
+    "etcd's Watch API: reliable, no event is dropped",
+    runs.WATCHES,
+    20,
+    "watch-complete",
+    "history-whole",
+)
 def unsynced_watch_skips_events(patch: Patch) -> None:
     """A watch that fell behind skips to the newest events."""
 
@@ -71,6 +104,14 @@ def unsynced_watch_skips_events(patch: Patch) -> None:
     patch.setattr(feeds.Feeds, "_mark_unsynced", fall_behind)
 
 
+@mutant(
+    "watches go on past a compaction",
+    "etcd's Watch API: a watch that is overtaken ends with compact_revision",
+    CROWDED,
+    30,
+    "watch-complete",
+    "history-whole",
+)
 def watches_past_a_compaction(patch: Patch) -> None:
     """A watch that a compaction has overtaken gets no error, and continues after it."""
 
@@ -81,11 +122,19 @@ def watches_past_a_compaction(patch: Patch) -> None:
     patch.setattr(feeds.Feeds, "is_compacted", is_compacted)
 
 
+@mutant("reads what is compacted", "etcd's KV API: ErrCompacted", CROWDED, 20)
 def reads_compacted_revision(patch: Patch) -> None:
     """A revision older than the compacted one is read as if it were there."""
     patch.setattr(keyspace.Keyspace, "check_revision", lambda self, revision: None)
 
 
+@mutant(
+    "a new leader shortens leases",
+    "etcd's lessor: a new leader extends leases",
+    runs.LEASES,
+    10,
+    "lease-kept",
+)
 def new_leader_shortens_leases(patch: Patch) -> None:
     """A new leader shortens leases by its guess of the elapsed time."""
     original = lessor.Lessor.begin
@@ -100,6 +149,13 @@ def new_leader_shortens_leases(patch: Patch) -> None:
     patch.setattr(lessor.Lessor, "begin", begin)
 
 
+@mutant(
+    "a renewal forgets the checkpoint",
+    "etcd's lessor: a renewal clears what a checkpoint left",
+    runs.LEASES,
+    40,
+    "lease-kept",
+)
 def renewal_forgets_the_checkpoint(patch: Patch) -> None:
     """A renewal is not replicated, even if a checkpoint recorded a shorter remaining TTL."""
 
@@ -115,6 +171,13 @@ def renewal_forgets_the_checkpoint(patch: Patch) -> None:
     patch.setattr(lessor.Lessor, "keep_alive", keep_alive)
 
 
+@mutant(
+    "a new leader ignores existing leases",
+    "etcd's lessor: whoever is elected minds all leases",
+    runs.LEASES,
+    10,
+    "lease-ends",
+)
 def new_leader_ignores_existing_leases(patch: Patch) -> None:
     """A new leader measures only the leases that are granted or renewed under it."""
 
@@ -124,6 +187,12 @@ def new_leader_ignores_existing_leases(patch: Patch) -> None:
     patch.setattr(lessor.Lessor, "begin", begin)
 
 
+@mutant(
+    "restores leases without their keys",
+    "etcd's Lease API: the keys of a lease end with it",
+    runs.LEASES,
+    40,
+)
 def restores_leases_without_keys(patch: Patch) -> None:
     """A lease that came with a snapshot does not know its keys."""
     original = replicated.State.restoring.__func__
@@ -136,11 +205,25 @@ def restores_leases_without_keys(patch: Patch) -> None:
     patch.setattr(replicated.State, "restoring", classmethod(restoring))
 
 
+@mutant(
+    "never clears the NOSPACE alarm",
+    "etcd's maintenance guide: disarm ends the alarm",
+    CROWDED,
+    10,
+    "store-heals",
+)
 def never_disarms_alarm(patch: Patch) -> None:
     """The store's NOSPACE alarm is raised and never cleared."""
     patch.setattr(alarms.RaisedAlarms, "disarm", lambda self, request: alarms.Alarms(()))
 
 
+@mutant(
+    "removes WAL segments too early",
+    "thesis 5.1: only the log up to a snapshot may be discarded",
+    CROWDED,
+    30,
+    "files-faithful",
+)
 def removes_segments_early(patch: Patch) -> None:
     """A snapshot removes every file of the log but the last, whichever entries they hold."""
     original = wal.WriteAheadLog.mark_snapshot

@@ -1,0 +1,95 @@
+"""One method for each fault, with the arguments and the documentation of its class."""
+
+from collections.abc import Callable, Sequence
+from functools import cache
+from inspect import signature
+from types import MethodType
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+
+import kube_actors.faults as kinds
+
+Targets = str | Sequence[str]
+P = ParamSpec("P")
+H_co = TypeVar("H_co", covariant=True)
+
+
+class _Bound(Protocol[P, H_co]):
+    @overload
+    def __call__(self, target: Targets, /, *values: P.args, **fields: P.kwargs) -> H_co: ...
+    @overload
+    def __call__(self, target: Targets, *values: Any, for_s: float | None, **rest: Any) -> H_co: ...
+    @overload
+    def __call__(self, *, target: Targets, **fields: Any) -> H_co: ...
+
+
+class _Method(Generic[P]):
+    """Builds a method on first use: the signatures of all fault classes would slow every start."""
+
+    def __init__(self, kind: Callable[Concatenate[Any, P], kinds.Fault]) -> None:
+        self._kind = kind
+
+    def __get__(self, faults: "DerivedMethods[H_co] | None", owner: type) -> _Bound[P, H_co]:
+        method: _Bound[P, H_co] = _function(self._kind).__get__(faults, owner)
+        return method
+
+
+@cache
+def _function(kind: Any) -> Any:
+    def method(
+        self: Any, target: Targets, *values: Any, for_s: float | None = None, **fields: Any
+    ) -> Any:
+        return self.inject(kind(target, *values, **fields), for_s)
+
+    this, target, _, for_s, _ = signature(method).parameters.values()
+    parameters = [this, target, *[*signature(kind).parameters.values()][1:], for_s]
+    vars(method)["__signature__"] = signature(method).replace(parameters=parameters)
+    method.__name__ = method.__qualname__ = kind._name.replace("-", "_")
+    method.__doc__ = kind.__doc__
+    return method
+
+
+class DerivedMethods(Generic[H_co]):
+    """Gives a class with ``inject`` a method for each fault. Type checkers know the listed ones."""
+
+    kill = _Method(kinds.Kill)
+    loss = _Method(kinds.Loss)
+    reorder = _Method(kinds.Reorder)
+    duplicate = _Method(kinds.Duplicate)
+    corrupt = _Method(kinds.Corrupt)
+    bandwidth = _Method(kinds.Bandwidth)
+    dns_error = _Method(kinds.DnsError)
+    dns_random = _Method(kinds.DnsRandom)
+    http_abort = _Method(kinds.HttpAbort)
+    http_delay = _Method(kinds.HttpDelay)
+    http_replace = _Method(kinds.HttpReplace)
+    http_patch = _Method(kinds.HttpPatch)
+    disk_slow = _Method(kinds.DiskSlow)
+    disk_full = _Method(kinds.DiskFull)
+    disk_failure = _Method(kinds.DiskFailure)
+    disk_read_only = _Method(kinds.DiskReadOnly)
+    torn_write = _Method(kinds.TornWrite)
+    bit_rot = _Method(kinds.BitRot)
+    disk_loss = _Method(kinds.DiskLoss)
+    io_delay = _Method(kinds.IoDelay)
+    io_error = _Method(kinds.IoError)
+    io_attributes = _Method(kinds.IoAttributes)
+    io_mistake = _Method(kinds.IoMistake)
+    clock_skew = _Method(kinds.ClockSkew)
+    clock_drift = _Method(kinds.ClockDrift)
+    pod_kill = _Method(kinds.PodKill)
+    container_exit = _Method(kinds.ContainerExit)
+    oom_kill = _Method(kinds.OomKill)
+    unready = _Method(kinds.Unready)
+    slow_start = _Method(kinds.SlowStart)
+    pull_failure = _Method(kinds.PullFailure)
+    pod_failure = _Method(kinds.PodFailure)
+    drain = _Method(kinds.Drain)
+    rollout_restart = _Method(kinds.RolloutRestart)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            fault = name.replace("_", "-")
+            if fault.startswith("api-") or fault not in kinds.supported_faults("cluster"):
+                return object.__getattribute__(self, name)
+            return MethodType(_function(kinds.CATALOGUE[fault].fault_class), self)
