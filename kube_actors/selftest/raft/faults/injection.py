@@ -31,13 +31,14 @@ class RaftInjector(Injector):
         self.group = group
         self._permanent: list[Entry] = []
 
-    def schedule(self, entry: Entry) -> None:
-        """Plan a fault; one that lasts through the liveness check waits for ``heal``."""
-        is_at_end = entry.at_s >= self.group.swarm.faults_s
-        if entry.fault.name in RESIDUAL or (isinstance(entry.fault, faults.Destroy) and is_at_end):
-            self._permanent.append(entry)
-        else:
-            super().schedule(entry)
+    def plan(self, schedule: faults.Schedule) -> None:
+        """Plan the faults; those that last through the liveness check wait for ``heal``."""
+        for entry in schedule.entries:
+            name, is_at_end = entry.fault.name, entry.at_s >= self.group.swarm.faults_s
+            if name in RESIDUAL or (name == "destroy" and is_at_end):
+                self._permanent.append(entry)
+            elif name != "operations":
+                self.schedule(entry)
 
     def on_missing_target(self, entry: Entry) -> None:
         """Withhold a fault of the leader while there is none: a sequence needs it on time."""
