@@ -6,6 +6,8 @@ fast and snapshots small.
 
 from typing import Final
 
+from attrs import Factory, define
+
 from kube_actors.raft import AlreadyAnswered, ClientRequest, Sessions, SessionUnknown
 
 WRITE: Final = "write"
@@ -16,6 +18,7 @@ NO_SESSION: Final = -2
 ALL_SESSIONS: Final = 1_000_000
 
 
+@define(eq=False)
 class Operation:
     """One request of one client and what became of it.
 
@@ -23,42 +26,22 @@ class Operation:
     ``position``: the log index at which it took effect, or whose state was read.
     """
 
-    __slots__ = (
-        "asked",
-        "client",
-        "data",
-        "expected",
-        "incarnation",
-        "invoked_us",
-        "key",
-        "kind",
-        "number",
-        "outcome",
-        "position",
-        "result",
-        "returned_us",
-        "tries",
-        "value",
-    )
-
-    def __init__(
-        self, number: int, client: int, kind: str, key: int, value: int, expected: int, size: int
-    ) -> None:
-        self.number = number
-        self.client = client
-        self.kind = kind
-        self.key = key
-        self.value = value
-        self.expected = expected
-        self.data = (b"%d" % number).ljust(size)
-        self.invoked_us = 0
-        self.returned_us = -1
-        self.outcome = ""
-        self.result = 0
-        self.position = 0
-        self.asked = 0
-        self.incarnation = 0
-        self.tries = 0
+    number: int
+    client: int
+    kind: str
+    key: int
+    value: int
+    expected: int
+    size: int
+    data: bytes = Factory(lambda self: (b"%d" % self.number).ljust(self.size), takes_self=True)
+    invoked_us: int = 0
+    returned_us: int = -1
+    outcome: str = ""
+    result: int = 0
+    position: int = 0
+    asked: int = 0
+    incarnation: int = 0
+    tries: int = 0
 
     def __repr__(self) -> str:
         text = f"{self.kind} r{self.key}"

@@ -8,8 +8,12 @@ from attrs import evolve
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, Change
-from kube_actors.selftest.cluster.checkers import ServiceAddresses
-from kube_actors.selftest.cluster.checkers.limits import RecentValues, max_pods, requests
+from kube_actors.selftest.cluster.checkers.limits import (
+    RecentValues,
+    ServiceAddresses,
+    max_pods,
+    requests,
+)
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.cluster.scenarios import GENERAL, ClusterScenario
 from kube_actors.simulation import Fault

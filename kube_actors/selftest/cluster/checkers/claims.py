@@ -20,7 +20,6 @@ class ClaimsStay:
         self._history = history
         self._violations = violations
         self._users: dict[str, list[str]] = {}
-        self.checked = 0
 
     def __call__(self, change: Change) -> None:
         before, after = change.before, change.object
@@ -34,8 +33,6 @@ class ClaimsStay:
         if after is not None:
             return
         users_at_deletion = self._users.pop(uid)
-        if users_at_deletion:
-            self.checked += 1
         remaining_users = [pod for pod in users(self._history, before) if pod in users_at_deletion]
         if remaining_users:
             pod_uid = remaining_users[0]

@@ -26,7 +26,6 @@ class OwnersKeep:
         self._history = history
         self._violations = violations
         self._deleters_by_uid: dict[str, str] = {}
-        self.checked = 0
 
     def on_envelope(self, envelope: Envelope) -> None:
         """Record a garbage collector's delete request."""
@@ -54,7 +53,6 @@ class OwnersKeep:
         actor = self._deleters_by_uid.pop(meta["uid"], "")
         if not actor:
             return
-        self.checked += 1
         owners = {owner["uid"]: owner for owner in meta.get("ownerReferences") or ()}
         for key, obj in self._history.objects.items():
             owner_meta = obj.get("metadata") or {}

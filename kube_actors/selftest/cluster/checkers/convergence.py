@@ -6,8 +6,7 @@ node, and their owners.
 """
 
 from kube_actors.selftest.cluster.checkers.claims import CLAIMS, unreconciled_token_secrets, users
-from kube_actors.selftest.cluster.checkers.invariants import orphans
-from kube_actors.selftest.cluster.checkers.limits import load, requests
+from kube_actors.selftest.cluster.checkers.limits import load, node_of, requests
 from kube_actors.selftest.cluster.checkers.quotas import miscounted_quotas
 from kube_actors.selftest.cluster.history import History, Object
 
@@ -31,6 +30,18 @@ def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str,
         *unreconciled_token_secrets(history),
     ]
     return problems + [("controllers-converge", text) for text in unconverged]
+
+
+def orphans(history: History, exempt_nodes: tuple[str, ...] = ()) -> list[str]:
+    """List the objects whose owners are all gone, except pods on the dead ``exempt_nodes``."""
+    uids = {obj["metadata"]["uid"]: None for obj in history.objects.values() if "metadata" in obj}
+    orphan_keys = []
+    for key, obj in history.objects.items():
+        owners = (obj.get("metadata") or {}).get("ownerReferences") or ()
+        is_on_dead_node = (obj.get("spec") or {}).get("nodeName") in exempt_nodes
+        if owners and not is_on_dead_node and all(owner["uid"] not in uids for owner in owners):
+            orphan_keys.append(key)
+    return orphan_keys
 
 
 def _deployment_problems(
@@ -60,9 +71,7 @@ def _deployment_problems(
             if (status.get(field) or 0) != replicas
         ]
         live_pods = [
-            pod
-            for pod in _active_pods(history, name, deployment)
-            if _node_name(pod) not in dead_nodes
+            pod for pod in _active_pods(history, name, deployment) if node_of(pod) not in dead_nodes
         ]
         if len(live_pods) != replicas:
             problems.append(f"deployment {name}: {len(live_pods)} living pods of {replicas}")
@@ -92,7 +101,7 @@ def _owners_of_unschedulable_pods(history: History, dead_nodes: tuple[str, ...])
     loads = [load(history, node) for node in nodes]
     owner_uids: dict[str, None] = {}
     for pod in history.of("core/pods").values():
-        if _node_name(pod) or pod["metadata"].get("deletionTimestamp"):
+        if node_of(pod) or pod["metadata"].get("deletionTimestamp"):
             continue
         pod_requests = {"pods": 1.0, **requests(pod)}
         if any(_fits(pod_requests, node_load) for node_load in loads):
@@ -165,7 +174,7 @@ def _endpoint_problems(history: History, dead_nodes: tuple[str, ...]) -> list[st
             if pod["metadata"]["namespace"] == namespace
             and selector.items() <= (pod["metadata"].get("labels") or {}).items()
             and not pod["metadata"].get("deletionTimestamp")
-            and _node_name(pod) not in dead_nodes
+            and node_of(pod) not in dead_nodes
             and _is_ready(pod)
         )
         endpoint_ips = _ready_addresses(history, name, namespace)
@@ -196,7 +205,7 @@ def _still_terminating(history: History, dead_nodes: tuple[str, ...]) -> list[st
         meta = obj.get("metadata") or {}
         if not meta.get("deletionTimestamp") or meta.get("uid") in stuck:
             continue
-        if meta.get("namespace") in stuck or _node_name(obj) in dead_nodes:
+        if meta.get("namespace") in stuck or node_of(obj) in dead_nodes:
             continue
         if f"/{CLAIMS}/" in key and users(history, obj):
             continue
@@ -218,7 +227,7 @@ def _outlived_namespace(history: History) -> list[str]:
 def _blocked_by_dead_nodes(history: History, dead_nodes: tuple[str, ...]) -> dict[str, None]:
     """Collect the uids of owners, and the namespaces, that wait for a pod of a dead node."""
     stuck: dict[str, None] = {}
-    dependents = [pod for pod in history.of("core/pods").values() if _node_name(pod) in dead_nodes]
+    dependents = [pod for pod in history.of("core/pods").values() if node_of(pod) in dead_nodes]
     by_uid = {obj["metadata"]["uid"]: obj for obj in history.objects.values() if "metadata" in obj}
     while dependents:
         owners = []
@@ -232,10 +241,6 @@ def _blocked_by_dead_nodes(history: History, dead_nodes: tuple[str, ...]) -> dic
         dependents = owners
     stuck.pop("default", None)
     return stuck
-
-
-def _node_name(obj: Object) -> str:
-    return str((obj.get("spec") or {}).get("nodeName") or "")
 
 
 def _is_ready(pod: Object) -> bool:

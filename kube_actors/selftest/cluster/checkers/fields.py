@@ -16,7 +16,6 @@ class AppliedFieldsKept:
 
     def __init__(self, violations: Violations) -> None:
         self._violations = violations
-        self.checked = 0
 
     def __call__(self, change: Change) -> None:
         if change.key != SHARED or change.before is None or change.object is None:
@@ -25,7 +24,6 @@ class AppliedFieldsKept:
         for name, value in before.items():
             if after.get(name) == value:
                 continue
-            self.checked += 1
             old_managers = _field_managers(change.before, name)
             new_managers = _field_managers(change.object, name)
             if len(old_managers) > 1 or (name in after and old_managers != new_managers):

@@ -14,7 +14,6 @@ class KindsGoEmpty:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self.checked = 0
 
     def __call__(self, change: Change) -> None:
         resource = change.resource
@@ -33,7 +32,6 @@ class KindsGoEmpty:
 
     def _check_deleted_crd(self, change: Change) -> None:
         """Report a violation if objects of a just deleted CustomResourceDefinition remain."""
-        self.checked += 1
         plural, _, group = change.key.rpartition("/")[2].partition(".")
         remaining_keys = [
             key for key in self._history.objects if key.startswith(f"/registry/{group}/{plural}/")

@@ -1,26 +1,26 @@
-"""Checkers of limits: rollout surge, Job parallelism, node load and Service addresses.
+"""Checkers of limits: of rollouts, Jobs, bindings, node load and Service addresses.
 
 They are pure listeners of the history. Where a controller may act on a stale view, the highest
 recent limit counts.
 """
 
 import math
-from collections import deque
+from collections import defaultdict, deque
 from typing import Any
 
 from kube_actors.api import parse_quantity
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster.checkers.invariants import (
-    DEPLOYMENTS,
-    PODS,
-    REPLICA_SETS,
-    STALE_REVISIONS,
-)
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 JOBS = "batch/jobs"
 SERVICES = "core/services"
 NODES = "core/nodes"
+PODS = "core/pods"
+REPLICA_SETS = "apps/replicasets"
+DEPLOYMENTS = "apps/deployments"
+DESIRED = "deployment.kubernetes.io/desired-replicas"
+STALE_REVISIONS = 200
+"""The greatest age, in store revisions, of a view on which a controller may act."""
 _TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
@@ -28,21 +28,23 @@ class RecentValues:
     """Recent values of a per-object number, such as replicas, that a stale cache may still show."""
 
     def __init__(self) -> None:
-        self._samples: dict[str, deque[tuple[int, int]]] = {}
+        self._samples: defaultdict[str, deque[tuple[int, int]]] = defaultdict(deque)
 
     def record(self, uid: str, revision: int, number: int) -> None:
-        """Record a value at a revision, in order, and drop values that no view can still show."""
-        samples = self._samples.setdefault(uid, deque())
-        samples.append((revision, number))
-        while len(samples) > 1 and samples[1][0] < revision - STALE_REVISIONS:
-            samples.popleft()
+        """Record a value at a revision, in order."""
+        self._samples[uid].append((revision, number))
+        self.visible(uid, revision)
 
-    def most(self, uid: str, revision: int) -> int:
-        """Return the largest value that a stale view may still show; 0 if none was recorded."""
-        samples = self._samples.get(uid) or deque()
+    def visible(self, uid: str, revision: int = 0) -> list[int]:
+        """Return the values that a view may show, as of a revision or of the last record."""
+        samples = self._samples[uid]
         while len(samples) > 1 and samples[1][0] < revision - STALE_REVISIONS:
             samples.popleft()
-        return max((number for _, number in samples), default=0)
+        return [number for _, number in samples] or [0]
+
+    def most(self, uid: str, revision: int = 0) -> int:
+        """Return the largest value that a stale view may still show; 0 if none was recorded."""
+        return max(self.visible(uid, revision))
 
 
 class RolloutSurge:
@@ -92,6 +94,108 @@ class RolloutSurge:
                 f"together, but the limit is {limit}"
             )
             self._violations.report("rollout-surge", text)
+
+
+class RolloutAvailability:
+    """Checks ``rollout-availability`` when a ReplicaSet is scaled down.
+
+    The controller counts the ReplicaSets' ``availableReplicas``. It may have seen an older status
+    of those that it does not shrink, so their highest recent value counts. A Deployment that is
+    being scaled follows proportions instead, and is not checked.
+    """
+
+    def __init__(self, history: History, violations: Violations) -> None:
+        self._history = history
+        self._violations = violations
+        self._available, self._min_available = RecentValues(), RecentValues()
+
+    def __call__(self, change: Change) -> None:
+        obj = change.object
+        if change.resource == DEPLOYMENTS and obj is not None:
+            self._min_available.record(_uid(obj), change.revision, _min_available(obj))
+        elif change.resource == REPLICA_SETS and obj is not None:
+            if change.before is not None and _uid(change.before) == _uid(obj):
+                self._check(change, change.before, obj)
+            available = int((obj.get("status") or {}).get("availableReplicas") or 0)
+            self._available.record(_uid(obj), change.revision, available)
+
+    def _check(self, change: Change, before: Object, after: Object) -> None:
+        """Report a ReplicaSet scale-down that leaves its Deployment too few available pods.
+
+        Unavailable pods are assumed to be removed first, so removing only those is always allowed.
+        """
+        old_replicas = _replicas(before)
+        new_replicas = _replicas(after)
+        deployment = self._owning_deployment(after)
+        if (
+            new_replicas >= old_replicas
+            or deployment is None
+            or deployment["metadata"].get("deletionTimestamp")
+        ):
+            return
+        if (deployment["spec"].get("strategy") or {}).get("type") == "Recreate":
+            return
+        replica_sets = self._replica_sets(deployment)
+        desired = str(deployment["spec"].get("replicas", 1))
+        if any(
+            _annotation(obj, DESIRED) not in ("", desired) for obj in (*replica_sets, before, after)
+        ):
+            return
+        available = int((before.get("status") or {}).get("availableReplicas") or 0)
+        total = sum(
+            available if _uid(obj) == _uid(after) else self._available.most(_uid(obj))
+            for obj in replica_sets
+        )
+        min_available = min(self._min_available.visible(_uid(deployment)))
+        unavailable = max(0, old_replicas - available)
+        available_removed = max(0, old_replicas - new_replicas - unavailable)
+        if available_removed and total - available_removed < min_available:
+            name = deployment["metadata"]["name"]
+            text = (
+                f"{change.key} went from {old_replicas} to {new_replicas}"
+                f" at revision {change.revision}: {total} pods"
+                f" of {name} were available, {min_available:g} must stay"
+            )
+            self._violations.report("rollout-availability", text)
+
+    def _owning_deployment(self, obj: Object) -> Object | None:
+        """Return the Deployment that owns ``obj``, or None if none with the owner's UID exists."""
+        meta = obj["metadata"]
+        for owner in meta.get("ownerReferences") or ():
+            if owner["kind"] == "Deployment":
+                key = f"/registry/{DEPLOYMENTS}/{meta['namespace']}/{owner['name']}"
+                deployment = self._history.objects.get(key)
+                if deployment is not None and deployment["metadata"]["uid"] == owner["uid"]:
+                    return deployment
+        return None
+
+    def _replica_sets(self, deployment: Object) -> list[Object]:
+        uid = deployment["metadata"]["uid"]
+        return [
+            obj
+            for obj in self._history.of(REPLICA_SETS).values()
+            if any(owner["uid"] == uid for owner in obj["metadata"].get("ownerReferences") or ())
+        ]
+
+
+class BoundOnce:
+    """Checks ``pod-bound-once``."""
+
+    def __init__(self, violations: Violations) -> None:
+        self._violations = violations
+        self._nodes: dict[str, str] = {}
+
+    def __call__(self, change: Change) -> None:
+        if change.resource != PODS or change.object is None:
+            return
+        node = (change.object.get("spec") or {}).get("nodeName")
+        if not node:
+            return
+        uid = change.object["metadata"]["uid"]
+        first_node = self._nodes.setdefault(uid, node)
+        if first_node != node:
+            text = f"{change.key} was on {first_node} and is on {node} since {change.revision}"
+            self._violations.report("pod-bound-once", text)
 
 
 class JobParallelism:
@@ -193,7 +297,7 @@ def load(history: History, node: Object) -> dict[str, tuple[float, float]]:
         for resource, amount in requests(pod).items():
             requested[resource] = requested.get(resource, 0.0) + amount
     return {
-        resource: (round(amount, 6), _quantity_value(allocatable[resource]))
+        resource: (round(amount, 6), quantity_value(allocatable[resource]))
         for resource, amount in requested.items()
         if resource in allocatable
     }
@@ -204,7 +308,7 @@ def requests(pod: Object) -> dict[str, float]:
     requested: dict[str, float] = {}
     for container in pod["spec"]["containers"]:
         for resource, text in ((container.get("resources") or {}).get("requests") or {}).items():
-            requested[resource] = requested.get(resource, 0.0) + _quantity_value(text)
+            requested[resource] = requested.get(resource, 0.0) + quantity_value(text)
     return requested
 
 
@@ -216,9 +320,32 @@ def max_pods(deployment: Object) -> int:
     if not replicas or strategy.get("type") == "Recreate":
         return replicas
     surge = (strategy.get("rollingUpdate") or {}).get("maxSurge", "25%")
-    if isinstance(surge, str):
-        surge = math.ceil(int(surge.removesuffix("%")) * replicas / 100)
-    return replicas + int(surge)
+    return replicas + _resolve_int_or_percent(surge, replicas, round_up=True)
+
+
+def _min_available(deployment: Object) -> int:
+    """Return replicas minus maxUnavailable, rounded as in Kubernetes (ResolveFenceposts)."""
+    spec = deployment.get("spec") or {}
+    replicas = int(spec.get("replicas", 1))
+    rolling = (spec.get("strategy") or {}).get("rollingUpdate") or {}
+    max_surge = _resolve_int_or_percent(rolling.get("maxSurge", "25%"), replicas, round_up=True)
+    max_unavailable = _resolve_int_or_percent(
+        rolling.get("maxUnavailable", "25%"), replicas, round_up=False
+    )
+    if not max_surge and not max_unavailable:
+        max_unavailable = 1
+    return replicas - min(max_unavailable, replicas)
+
+
+def _resolve_int_or_percent(value: Any, replicas: int, *, round_up: bool) -> int:
+    if isinstance(value, str):
+        scaled = int(value.removesuffix("%")) * replicas / 100
+        return math.ceil(scaled) if round_up else math.floor(scaled)
+    return int(value)
+
+
+def _annotation(obj: Object, name: str) -> str:
+    return str((obj["metadata"].get("annotations") or {}).get(name, ""))
 
 
 def node_of(pod: Object) -> str:
@@ -253,7 +380,8 @@ def _addresses(service: Object | None) -> list[str]:
     return [ip for ip in cluster_ips if ip and ip != "None"]
 
 
-def _quantity_value(text: Any) -> float:
+def quantity_value(text: Any) -> float:
+    """Return a quantity as a number; CPU is in cores."""
     return float(parse_quantity(text).milli()) / 1000
 
 

@@ -4,9 +4,8 @@ It covers object counts and CPU requests. A terminating pod counts until its gra
 which the history does not show.
 """
 
-from kube_actors.api import parse_quantity
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster.checkers.limits import is_terminal, requests
+from kube_actors.selftest.cluster.checkers.limits import is_terminal, quantity_value, requests
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 QUOTAS = "core/resourcequotas"
@@ -24,7 +23,6 @@ class QuotaKept:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self.full = 0
 
     def __call__(self, change: Change) -> None:
         if change.object is None or change.before is not None:
@@ -39,16 +37,14 @@ class QuotaKept:
     def _check(self, change: Change, quota: Object) -> None:
         """Report each limit of ``quota`` that a new object exceeds.
 
-        Limits without a usage in the status are skipped. ``full`` counts those reached exactly.
+        Limits without a usage in the status are skipped.
         """
         status = quota.get("status") or {}
         for limit, amount in (status.get("hard") or {}).items():
             if limit not in (status.get("used") or {}) or not _applies_to(limit, change.resource):
                 continue
             usage = _actual_usage(self._history, quota, limit)
-            hard_limit = _quantity_value(amount)
-            if usage == hard_limit:
-                self.full += 1
+            hard_limit = quantity_value(amount)
             if usage > hard_limit:
                 text = (
                     f"{change.key} was made at revision {change.revision}: there is {usage:g} of"
@@ -72,7 +68,7 @@ def miscounted_quotas(history: History) -> list[str]:
             has_terminating_pods = limit == _CPU_REQUESTS and any(
                 map(_is_terminating, history.of("core/pods").values())
             )
-            if used is None or (_quantity_value(used) != usage and not has_terminating_pods):
+            if used is None or (quantity_value(used) != usage and not has_terminating_pods):
                 problems.append(f"{key} counts {used} of {limit}, there is {usage:g}")
     return problems
 
@@ -109,7 +105,3 @@ def _actual_usage(history: History, quota: Object, limit: str) -> float:
 
 def _is_terminating(obj: Object) -> bool:
     return bool(obj["metadata"].get("deletionTimestamp"))
-
-
-def _quantity_value(text: str) -> float:
-    return float(parse_quantity(text).milli()) / 1000

@@ -8,11 +8,12 @@ from kube_actors.selftest.cluster.checkers.blocks import blocks_exclusive
 from kube_actors.selftest.cluster.checkers.claims import ClaimsStay
 from kube_actors.selftest.cluster.checkers.devices import DevicesExclusive
 from kube_actors.selftest.cluster.checkers.fields import AppliedFieldsKept
-from kube_actors.selftest.cluster.checkers.invariants import BoundOnce, RolloutAvailability
 from kube_actors.selftest.cluster.checkers.kinds import KindsGoEmpty
 from kube_actors.selftest.cluster.checkers.limits import (
+    BoundOnce,
     JobParallelism,
     NodeLoad,
+    RolloutAvailability,
     RolloutSurge,
     ServiceAddresses,
 )

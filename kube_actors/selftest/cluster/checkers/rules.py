@@ -9,8 +9,7 @@ from typing import Any
 
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster.checkers.invariants import PODS
-from kube_actors.selftest.cluster.checkers.limits import NODES, is_terminal, node_of
+from kube_actors.selftest.cluster.checkers.limits import NODES, PODS, is_terminal, node_of
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"

@@ -13,7 +13,6 @@ from kube_actors.simulation import Patch, inside
 alarms = inside("kube_actors.store.state.alarms")
 feeds = inside("kube_actors.store.watch.feeds")
 lessor = inside("kube_actors.store.member.leases.lessor")
-deadlines = inside("kube_actors.store.member.leases.deadlines")
 keyspace = inside("kube_actors.store.state.keyspace")
 wal = inside("kube_actors.store.disk.wal")
 proposals = inside("kube_actors.store.member.proposals")
