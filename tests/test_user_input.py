@@ -32,7 +32,6 @@ NEAR_USERS = re.compile(
     r"|campaign|checkers|selftest|simulation(?!\.files|\.processes)|api\.manifest)\b"
 )
 NOT_USERS_TEXT = {
-    "apiserver.protobuf.generate": "sources of Kubernetes, at development time",
     "apiserver.protobuf.types": "package data",
     "cli.examples": "package data, and the copies that it compares with them",
     "cli.store": "binary snapshots",

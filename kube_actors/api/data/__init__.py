@@ -1,6 +1,6 @@
 """Schemas of Kubernetes' built-in types, in compressed files that are read on first use.
 
-``structure.json.gz`` is written by ``generate.py`` at development time and holds OpenAPI-like
+``structure.json.gz`` is written by ``.ci/schemas/structure.py`` and holds OpenAPI-like
 definitions without descriptions: properties, types, formats, references, list types and merge keys.
 ``zeros.json.gz`` records how Go serializes unset fields, which the schemas do not say.
 Descriptions for ``kubectl explain`` come from the official ``kubernetes`` package, if it is

@@ -10,7 +10,7 @@ import orjson
 from kube_actors.apiserver.protobuf import openapi
 
 Type = list[Any]
-"""A type descriptor: a one-letter code and its arguments, as written by ``generate.py``."""
+"""A type descriptor: a one-letter code and its arguments, as ``fields.json.gz`` has it."""
 Fields = dict[int, tuple[str, bool, Type]]
 """A message's fields by number: (JSON name, whether JSON omits a zero value, type)."""
 

@@ -1,6 +1,6 @@
 """Generate the table of protobuf field numbers from the Go source of Kubernetes' types.
 
-This is a development tool: ``python -m kube_actors.apiserver.protobuf.generate DIRECTORY``. The
+This is a development tool: ``python .ci/schemas/protobuf_fields.py DIRECTORY``. The
 directory holds checkouts of the Go modules ``api``, ``apimachinery``, ``apiextensions-apiserver``
 and ``kube-aggregator`` side by side. A field's struct tags give its number, its JSON name, and
 whether a zero value is written; its Go type shows whether it is a pointer.
@@ -151,7 +151,8 @@ def main() -> None:
         # Keep empty structs as messages; skip structs whose fields have no protobuf numbers.
         if rows or not reader.structs[struct]:
             data[struct.removeprefix("k8s.io/")] = rows
-    target = pathlib.Path(__file__).with_name("fields.json.gz")
+    root = pathlib.Path(__file__).resolve().parents[2]
+    target = root / "kube_actors/apiserver/protobuf/fields.json.gz"
     text = orjson.dumps(data).replace(b'"k8s.io/', b'"')
     target.write_bytes(gzip.compress(text, mtime=0))
 

@@ -5,7 +5,7 @@ what a server needs, without the descriptions. If ``lightkube-models`` is instal
 compares the table of built-in kinds with those models and prints every difference. They are of a
 later release, so a few differences are expected.
 
-Run ``python -m kube_actors.api.data.generate`` and commit the file it writes. With ``--types`` it
+Run ``python .ci/schemas/structure.py`` and commit the file it writes. With ``--types`` it
 also records how Go serializes unset fields. That needs checkouts of ``kubernetes/api``,
 ``apimachinery``, ``apiextensions-apiserver`` and ``kube-aggregator`` at that release, side by side.
 """
@@ -19,8 +19,8 @@ import sys
 from typing import Any
 
 import orjson
+from go_types import GoTypes
 
-from kube_actors.api.data.go_types import GoTypes
 from kube_actors.api.kinds import BUILTIN
 
 RELEASE = "v1.36.0"
@@ -203,7 +203,7 @@ def main() -> None:
     raw = (schemas / f"{RELEASE}-local-strict" / "_definitions.json").read_bytes()
     source = orjson.loads(raw)["$defs"]
     kept = closure(source)
-    here = pathlib.Path(__file__).parent
+    here = pathlib.Path(__file__).resolve().parents[2] / "kube_actors/api/data"
     write(here / "structure.json.gz", kept)
     if importlib.util.find_spec("lightkube") is not None:
         for difference in differences(package_path("lightkube.models").parent):
