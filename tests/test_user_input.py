@@ -19,8 +19,8 @@ from kube_actors.apiserver.http import Limits
 from kube_actors.checkers.linearizability import edn
 from kube_actors.etcd.gateway import calls, proto_json
 from kube_actors.etcd.services import lease
+from kube_actors.faults import schedule
 from kube_actors.grpc import server as grpc_server
-from kube_actors.selftest import schedule
 from kube_actors.serialization import yaml_values
 from kube_actors.store import MemberConfig
 from kube_actors.store.auth import tokens
@@ -120,7 +120,7 @@ def test_the_documented_limits_are_those_in_force() -> None:
         "Text that the aliases": yaml_values.ALIAS_CHARS_MAX,
         "Nesting in a history": edn.DEPTH_MAX,
         "Digits": edn.DIGITS_MAX,
-        "Faults in a schedule": schedule.FAULTS_MAX,
+        "Faults in a schedule": schedule.ENTRIES_MAX,
         "Fault rules": admin_api.REQUEST_BYTES_MAX,
         "Request body": server.body_bytes_max.default,
         "Request body of an anonymous": server.anonymous_body_bytes_max.default,

@@ -110,3 +110,13 @@ def test_watch_checker_accepts_fragmented_catch_up_events(seed: int) -> None:
 @pytest.mark.parametrize("name", [name for name in load_scenarios() if name.startswith("store")])
 def test_invariants_hold_in_new_seeds(name: str, first_seed: int) -> None:
     assert_seeds_pass(name, range(first_seed, first_seed + 100))
+
+
+def test_an_undecided_history_does_not_count_as_checked(monkeypatch: pytest.MonkeyPatch) -> None:
+    def checked() -> set[str]:
+        simulation = StoreSimulation(1, SwarmConfig(faults_s=1.0, holders=0), Schedule())
+        return simulation.result("store").evidence.checked
+
+    decided = checked()
+    monkeypatch.setattr("kube_actors.selftest.store.simulator.LINEARIZABILITY_STEPS_MAX", 1)
+    assert decided - checked() == {"registers-linearizable"}
