@@ -19,6 +19,8 @@ from kube_actors.serialization import Malformed, StrictConverter, shown
 
 _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
+_RUN_FILE: Final = "<run_path>"
+"""The module of a class in a protocol's file, which pickle cannot import and may run again."""
 _SYSTEMS: Final = {
     "cluster": ("a cluster", tuple(PARTS)),
     "cluster-sim": ("the cluster simulation", tuple(PARTS)),
@@ -101,6 +103,11 @@ class Fault:
     def from_fields(cls, name: str, fields: dict[str, Any]) -> "Fault":
         """Decode the fields of the fault called ``name`` from JSON data. Raises Malformed."""
         return _BOUNDARY.read(cls, fields)
+
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        if type(self).__module__ == _RUN_FILE:
+            return fault_from_data, (self.to_data(),)
+        return object.__reduce_ex__(self, protocol)
 
     def __str__(self) -> str:
         """Describe the fault in one line, such as ``loss node/node-2 probability=0.25``."""
@@ -222,8 +229,8 @@ def add_to_catalogue(name: str, build: Callable[[], FaultSpec], systems: Collect
     if unknown := [system for system in systems if system not in SYSTEMS]:
         raise ValueError(f"{name}: unknown system {unknown[0]!r}; choose from {', '.join(SYSTEMS)}")
     _SPECS[name] = cache(build)
-    for system in systems:
-        _SUPPORTED[system].append(name)
+    for system, names in _SUPPORTED.items():
+        names[:] = [other for other in names if other != name] + [name] * (system in systems)
 
 
 def supported_faults(system: str) -> tuple[str, ...]:
@@ -248,6 +255,8 @@ def register(
         return FaultSpec(name, group, meaning, specs, targets, lasting, kind)
 
     def decorate(kind: type[F]) -> type[F]:
+        if name in _SPECS and CATALOGUE[name].fault_class.__module__ == _RUN_FILE:
+            del _SPECS[name]
         add_to_catalogue(name, partial(describe, kind), systems)
         kind._name = name
         return kind

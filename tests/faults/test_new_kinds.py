@@ -1,7 +1,9 @@
 """One class defines a fault, and its victims see it in every system that it names."""
 
 import errno
+import pickle
 from contextlib import suppress
+from pathlib import Path
 
 import anyio
 import attrs
@@ -92,3 +94,15 @@ def test_an_unknown_system_registers_nothing():
     with pytest.raises(ValueError, match="unknown system 'labs'; choose from cluster"):
         define("disk", Effect(), ["lab", "labs"])
     assert "my-fault" not in (*faults.CATALOGUE, *faults.supported_faults("lab"))
+
+
+def test_a_fault_in_a_protocols_file_reaches_workers_and_loads_again(tmp_path):
+    page = (Path(__file__).parents[2] / "docs/faults.md").read_text(encoding="utf-8")
+    code = page.partition("# satellite.py")[2].partition("```")[0]
+    node = "from kube_actors.consensus.protocols.raft import RaftNode\nclass Mine(RaftNode): ..."
+    (tmp_path / "mine.py").write_text(code + node)
+    for _ in range(2):
+        load_protocol(f"{tmp_path}/mine.py:Mine")
+    fault = faults.fault_from_data({"fault": "satellite", "targets": "node/1"})
+    assert pickle.loads(pickle.dumps(fault)) == fault
+    assert faults.supported_faults("lab").count("satellite") == 1
