@@ -16,6 +16,7 @@ from kube_actors.api.addresses import (
     CNI_LABEL,
     ip_family,
     ipv6_counterpart,
+    is_ip_address,
     stacked,
     untwinned,
     with_port,
@@ -29,6 +30,7 @@ from kube_actors.api.amounts import (
     read_amounts,
 )
 from kube_actors.api.causes import Cause, aggregate, quote
+from kube_actors.api.conditions import has_condition, new_condition
 from kube_actors.api.containers import (
     HostPort,
     allocated_spec,
@@ -61,6 +63,7 @@ from kube_actors.api.kinds import (
     Propagation,
     Subresource,
     UnknownKind,
+    subresource_kind,
 )
 from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
@@ -142,11 +145,14 @@ __all__ = [
     "errors",
     "forbidden",
     "from_status",
+    "has_condition",
     "host_ports_of",
     "in_units",
+    "is_ip_address",
     "is_quantity",
     "is_sidecar",
     "names",
+    "new_condition",
     "parse_quantity",
     "paths",
     "pod_amounts",
@@ -164,6 +170,7 @@ __all__ = [
     "service_unavailable",
     "shared_condition",
     "shared_labels",
+    "subresource_kind",
     "taints_of",
     "tolerations_of",
     "unauthorized",

@@ -5,7 +5,7 @@ Each IPv4 address and CIDR of a node or pod has an IPv6 counterpart (``ipv6_coun
 recovery of their own.
 """
 
-from ipaddress import IPv4Address, IPv6Address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 
 CNI_LABEL = "kube-actors.dev/cni"
 """Label of a Node whose pods get addresses from a container engine's network, not ``podCIDR``."""
@@ -47,3 +47,12 @@ def with_port(host: str, port: int | str) -> str:
 def stacked(address: str, dual_stack: bool) -> tuple[str, ...]:
     """Return an IPv4 address or CIDR in a tuple, with its IPv6 counterpart if ``dual_stack``."""
     return (address, ipv6_counterpart(address)) if dual_stack and address else (address,)
+
+
+def is_ip_address(text: str) -> bool:
+    """Check whether a text is an IPv4 or IPv6 address."""
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return True

@@ -7,19 +7,6 @@ changes by identity, and defaulting an object that is already complete allocates
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-__all__ = [
-    "Edit",
-    "Tree",
-    "dropped",
-    "edited",
-    "edited_at",
-    "edited_each",
-    "filled",
-    "nonzero",
-    "only",
-    "replaced",
-]
-
 Tree = dict[str, Any]
 Edit = Callable[[Tree], Tree]
 

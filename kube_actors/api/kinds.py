@@ -384,6 +384,11 @@ def schema_name(group: str, version: str, kind: str) -> str:
     return f"{package}.{version}.{kind}"
 
 
+def subresource_kind(group: str, kind: str) -> Kind:
+    """Describe a built-in ``v1`` kind that is only the body of a subresource, such as Eviction."""
+    return _kind(group, "v1", kinds_builtin.Row(kind))
+
+
 def _kind(group: str, version: str, row: kinds_builtin.Row) -> Kind:
     return Kind(
         group=group,

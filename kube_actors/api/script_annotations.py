@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from kube_actors.api.quantities import MalformedQuantity, parse_quantity
+from kube_actors.api.quantities import is_quantity
 from kube_actors.api.simulated import SIMULATE_PREFIX, VOLUME_KINDS
 from kube_actors.serialization import Malformed, parse_duration
 
@@ -32,14 +32,6 @@ def _is_code(text: str) -> bool:
         return False
 
 
-def _is_quantity(text: str) -> bool:
-    try:
-        parse_quantity(text)
-    except MalformedQuantity:
-        return False
-    return True
-
-
 _Rule = tuple[Callable[[str], bool], str]
 _TIME: Final[_Rule] = (_is_time, "seconds, a duration such as 30s, or inf")
 _TEXT: Final[_Rule] = (lambda _: True, "")
@@ -47,7 +39,7 @@ _TIMES: Final = ("sandbox", "pull", "start", "ready", "unhealthy-after", "run", 
 _VALUES: Final[dict[str, _Rule]] = {
     **{f"{name}-s": _TIME for name in (*_TIMES, "live", "webhook")},
     **dict.fromkeys(("exit-code", "init-exit-code", "exec-exit-code"), (_is_code, "an integer")),
-    **dict.fromkeys(("cpu", "memory"), (_is_quantity, "a quantity such as 250m or 64Mi")),
+    **dict.fromkeys(("cpu", "memory"), (is_quantity, "a quantity such as 250m or 64Mi")),
     **dict.fromkeys(("exec-output", "webhook-message"), _TEXT),
     "pull-failure": (("true", "false").__contains__, '"true" or "false"'),
     "webhook": (("allow", "deny", "fail").__contains__, "allow, deny or fail"),

@@ -55,6 +55,18 @@ class User:
         return self.name.removeprefix(_NODE_PREFIX)
 
 
+def user_info(user: User) -> dict[str, Any]:
+    """Return a user as an authentication/v1 UserInfo, omitting empty fields."""
+    info: dict[str, Any] = {"username": user.name}
+    if user.uid:
+        info["uid"] = user.uid
+    if user.groups:
+        info["groups"] = list(user.groups)
+    if user.extra:
+        info["extra"] = {key: list(values) for key, values in user.extra}
+    return info
+
+
 ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 

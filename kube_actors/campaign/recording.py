@@ -20,16 +20,6 @@ from kube_actors.serialization import (
     shown,
 )
 
-__all__ = [
-    "Datum",
-    "RecordedEvent",
-    "RecordedMessage",
-    "RecordedViolation",
-    "RecordedWindow",
-    "Recording",
-    "RecordingError",
-]
-
 Datum = int | float | str | bool
 FORMAT = 1
 Fate = Literal["delivered", "lost", "cut", "duplicate"]

@@ -1,11 +1,15 @@
 """Declarations of the options that several commands share. ``options`` parses their values."""
 
+from collections.abc import Callable
+from functools import reduce
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 
 from kube_actors.cli.parameters import InputPath, Number
+
+F = TypeVar("F", bound=Callable[..., Any])
 
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
 FILE = click.Path(dir_okay=False, path_type=Path)
@@ -21,6 +25,11 @@ backend = click.option(
     show_default=True,
     help="The async library to run on.",
 )
+
+
+def together(*options: Callable[[Any], Any]) -> Callable[[F], F]:
+    """Return a decorator that adds several options to a command, in this order."""
+    return lambda command: reduce(lambda inner, option: option(inner), reversed(options), command)
 
 
 def log(command: Any) -> Any:
@@ -50,101 +59,92 @@ def quota(command: Any) -> Any:
     )(command)
 
 
-def etcd_listener(command: Any) -> Any:
-    """Add the options of the etcd endpoint: its address and who may connect."""
-    options = [
-        click.option(
-            "--etcd-listen",
-            metavar="https://HOST:PORT|unix:PATH",
-            help="Serve the store as etcd v3: over https to clients from `pki issue --etcd`, or "
-            "on a Unix socket to this user. `up` serves member 1 here, the others at the next "
-            "ports, or at PATH.2 and so on.",
-        ),
-        click.option(
-            "--etcd-allow-subject",
-            "etcd_subjects",
-            multiple=True,
-            metavar="NAME",
-            help="With https, also accept the cluster CA's certificate with this common name.",
-        ),
-        click.option(
-            "--etcd-insecure-admit-every-local-process",
-            "etcd_insecure",
-            is_flag=True,
-            help="Allow --etcd-listen HOST:PORT without TLS, on a loopback address: every process "
-            "of the machine, pods too, may then read and write everything, Secrets too.",
-        ),
-    ]
-    for option in reversed(options):
-        command = option(command)
-    return command
+etcd_listener = together(
+    click.option(
+        "--etcd-listen",
+        metavar="https://HOST:PORT|unix:PATH",
+        help="Serve the store as etcd v3: over https to clients from `pki issue --etcd`, or "
+        "on a Unix socket to this user. `up` serves member 1 here, the others at the next "
+        "ports, or at PATH.2 and so on.",
+    ),
+    click.option(
+        "--etcd-allow-subject",
+        "etcd_subjects",
+        multiple=True,
+        metavar="NAME",
+        help="With https, also accept the cluster CA's certificate with this common name.",
+    ),
+    click.option(
+        "--etcd-insecure-admit-every-local-process",
+        "etcd_insecure",
+        is_flag=True,
+        help="Allow --etcd-listen HOST:PORT without TLS, on a loopback address: every process "
+        "of the machine, pods too, may then read and write everything, Secrets too.",
+    ),
+)
+"""Adds the options of the etcd endpoint: its address and who may connect."""
 
 
-def api(command: Any) -> Any:
-    """Add kube-apiserver's audit, authentication and admission flags, and the scheduler's."""
-    number = click.IntRange(0)
-    options = [
-        click.option(
-            "--authentication-config",
-            type=FILE,
-            help="OpenID Connect providers whose users may log in: an apiserver.config.k8s.io/v1 "
-            "AuthenticationConfiguration.",
-        ),
-        click.option(
-            "--enable-admission-plugins",
-            type=click.Choice(["PodNodeSelector"]),
-            multiple=True,
-            help="Admission plugins to enable in addition to kube-apiserver's defaults.",
-        ),
-        click.option(
-            "--event-ttl",
-            default="1h",
-            show_default=True,
-            metavar="DURATION",
-            help="How long an Event is kept after its last write; 0: forever.",
-        ),
-        click.option(
-            "--scheduler-config",
-            type=FILE,
-            help="Profiles of the scheduler: a kubescheduler.config.k8s.io/v1 "
-            "KubeSchedulerConfiguration.",
-        ),
-        click.option(
-            "--audit-policy-file",
-            type=FILE,
-            help="An audit.k8s.io/v1 Policy file. Regardless of the policy, the bodies of "
-            "Secrets, ConfigMaps and tokens are never logged.",
-        ),
-        click.option("--audit-log-path", type=FILE, help="Audit log file, in JSON lines."),
-        click.option(
-            "--audit-log-maxsize",
-            type=number,
-            default=0,
-            help="Megabytes at which the audit log is rotated; 0 means 100.",
-        ),
-        click.option(
-            "--audit-log-maxbackup",
-            type=number,
-            default=0,
-            help="Rotated audit logs to keep; 0 keeps all.",
-        ),
-        click.option(
-            "--audit-log-maxage",
-            type=number,
-            default=0,
-            help="Days to keep rotated audit logs; 0 keeps all.",
-        ),
-        click.option(
-            "--audit-log-mode",
-            type=click.Choice(["blocking", "batch"]),
-            default="blocking",
-            show_default=True,
-            help="blocking: responses wait for the log; batch: events are dropped under overload.",
-        ),
-    ]
-    for option in reversed(options):
-        command = option(command)
-    return command
+api = together(
+    click.option(
+        "--authentication-config",
+        type=FILE,
+        help="OpenID Connect providers whose users may log in: an apiserver.config.k8s.io/v1 "
+        "AuthenticationConfiguration.",
+    ),
+    click.option(
+        "--enable-admission-plugins",
+        type=click.Choice(["PodNodeSelector"]),
+        multiple=True,
+        help="Admission plugins to enable in addition to kube-apiserver's defaults.",
+    ),
+    click.option(
+        "--event-ttl",
+        default="1h",
+        show_default=True,
+        metavar="DURATION",
+        help="How long an Event is kept after its last write; 0: forever.",
+    ),
+    click.option(
+        "--scheduler-config",
+        type=FILE,
+        help="Profiles of the scheduler: a kubescheduler.config.k8s.io/v1 "
+        "KubeSchedulerConfiguration.",
+    ),
+    click.option(
+        "--audit-policy-file",
+        type=FILE,
+        help="An audit.k8s.io/v1 Policy file. Regardless of the policy, the bodies of "
+        "Secrets, ConfigMaps and tokens are never logged.",
+    ),
+    click.option("--audit-log-path", type=FILE, help="Audit log file, in JSON lines."),
+    click.option(
+        "--audit-log-maxsize",
+        type=click.IntRange(0),
+        default=0,
+        help="Megabytes at which the audit log is rotated; 0 means 100.",
+    ),
+    click.option(
+        "--audit-log-maxbackup",
+        type=click.IntRange(0),
+        default=0,
+        help="Rotated audit logs to keep; 0 keeps all.",
+    ),
+    click.option(
+        "--audit-log-maxage",
+        type=click.IntRange(0),
+        default=0,
+        help="Days to keep rotated audit logs; 0 keeps all.",
+    ),
+    click.option(
+        "--audit-log-mode",
+        type=click.Choice(["blocking", "batch"]),
+        default="blocking",
+        show_default=True,
+        help="blocking: responses wait for the log; batch: events are dropped under overload.",
+    ),
+)
+"""Adds kube-apiserver's audit, authentication and admission flags, and the scheduler's."""
 
 
 def runtime(command: Any) -> Any:
@@ -195,26 +195,23 @@ def runtime(command: Any) -> Any:
     )(command)
 
 
-def joining(command: Any) -> Any:
-    """Add the options shared by ``master`` and ``node``."""
-    options = [
-        click.option("--name", required=True, help="The name on this process's certificate."),
-        click.option(
-            "--join",
-            multiple=True,
-            required=True,
-            metavar="NAME[@NUMBER]=HOST:PORT",
-            help="Each master and where the others reach it; the same for every process.",
-        ),
-        click.option(
-            "--pki",
-            required=True,
-            type=click.Path(exists=True, file_okay=False, path_type=Path),
-            help="The certificate directory created by `pki init` and `pki issue`.",
-        ),
-        quick,
-        backend,
-    ]
-    for option in reversed(options):
-        command = option(command)
-    return log(command)
+joining = together(
+    log,
+    click.option("--name", required=True, help="The name on this process's certificate."),
+    click.option(
+        "--join",
+        multiple=True,
+        required=True,
+        metavar="NAME[@NUMBER]=HOST:PORT",
+        help="Each master and where the others reach it; the same for every process.",
+    ),
+    click.option(
+        "--pki",
+        required=True,
+        type=click.Path(exists=True, file_okay=False, path_type=Path),
+        help="The certificate directory created by `pki init` and `pki issue`.",
+    ),
+    quick,
+    backend,
+)
+"""Adds the options shared by ``master`` and ``node``."""

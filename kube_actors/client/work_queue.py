@@ -108,11 +108,7 @@ class WorkQueue:
 
     def _put(self, key: Hashable) -> None:
         self._queue.append(key)
-        while self._waiters:
-            waiter = self._waiters.popleft()
-            if not waiter.is_set():
-                waiter.set()
-                return
+        self._pass_on()
 
     def add_after(self, key: Hashable, delay_s: float) -> None:
         """Queue a key after a delay; with several pending delays the earliest wins."""

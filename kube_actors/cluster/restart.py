@@ -3,7 +3,6 @@
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import partial
 
 import anyio
@@ -92,14 +91,14 @@ async def _retire_absent_nodes(client: Client, machines: Mapping[str, Machine]) 
 
 
 async def _set_ready(client: Client, obj: Object, status: str) -> None:
-    now = datetime.fromtimestamp(client.actor.clock.now(), UTC)
+    now = client.actor.clock.timestamp()
     for condition in obj["status"]["conditions"]:
         if condition["type"] in ("Ready", "ContainersReady"):
             condition.update(
                 status=status,
                 reason="NodeStatusUnknown",
                 message="The cluster was started without this node.",
-                lastTransitionTime=now.strftime("%Y-%m-%dT%H:%M:%SZ"),
+                lastTransitionTime=now,
             )
     await client.update_status(obj)
 

@@ -7,7 +7,14 @@ A protocol is a ``Node`` subclass. The lab searches it for bugs, and the store c
 from kube_actors.consensus.data_types import TRANSITIONS
 from kube_actors.consensus.driver import NodeDriver
 from kube_actors.consensus.interface import Effects, Handlers, Status
-from kube_actors.consensus.loader import SHIPPED, Protocol, describe_error, load_protocol, locate
+from kube_actors.consensus.loader import (
+    SHIPPED,
+    Protocol,
+    describe_error,
+    load_from_file,
+    load_protocol,
+    locate,
+)
 from kube_actors.consensus.node import LabError, Node, Request
 from kube_actors.consensus.ordering import LogReader, OrderSource, find_order
 from kube_actors.consensus.registers import Registers
@@ -30,6 +37,7 @@ __all__ = [
     "Status",
     "describe_error",
     "find_order",
+    "load_from_file",
     "load_protocol",
     "locate",
 ]

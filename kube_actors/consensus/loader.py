@@ -128,13 +128,18 @@ def _find(source: str) -> type[Node]:
         node_class = getattr(import_module(f"kube_actors.consensus.protocols.{path}"), name)
     elif not path:
         raise LabError(f"unknown protocol {source!r}; use file.py:Class or {', '.join(SHIPPED)}")
-    elif not Path(path).is_file():
-        raise LabError(f"{path}: no such file")
     else:
-        try:
-            node_class = runpy.run_path(path).get(name)
-        except Exception as error:
-            raise LabError(describe_error(error)) from error
+        node_class = load_from_file(path, name)
     if isinstance(node_class, type) and issubclass(node_class, Node):
         return node_class
     raise LabError(f"{path} has no subclass of kube_actors.lab.Node named {name!r}")
+
+
+def load_from_file(path: str, name: str) -> Any:
+    """Run a user's file, and return what it defines as ``name``, or None. Raises LabError."""
+    if not Path(path).is_file():
+        raise LabError(f"{path}: no such file")
+    try:
+        return runpy.run_path(path).get(name)
+    except Exception as error:
+        raise LabError(describe_error(error)) from error

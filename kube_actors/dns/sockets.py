@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import ByteStream, TaskGroup
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor.tcp import accept_stream, rate_limited
+from kube_actors.actor.tcp import rate_limited, serve_streams
 from kube_actors.host import close_on_fork
 
 PORT = 53
@@ -133,7 +133,6 @@ def _send(sock: socket.socket, packet: bytes, client: tuple[Any, ...]) -> None:
 
 async def serve_tcp(listener: socket.socket, answer: Answerer, connections: TaskGroup) -> None:
     """Accept TCP connections until cancelled; idle ones are closed."""
-    room = anyio.Semaphore(CONNECTIONS_MAX)
 
     @rate_limited
     def trouble(text: str) -> None:
@@ -144,18 +143,8 @@ async def serve_tcp(listener: socket.socket, answer: Answerer, connections: Task
             await _converse(client, answer)
         except (OSError, anyio.BrokenResourceError, anyio.EndOfStream, TimeoutError):
             return
-        finally:
-            room.release()
-            await anyio.aclose_forcefully(client)
 
-    while True:
-        await room.acquire()
-        try:
-            client = await accept_stream(listener, trouble)
-        except BaseException:
-            room.release()
-            raise
-        connections.start_soon(handle, client)
+    await serve_streams(listener, handle, connections, CONNECTIONS_MAX, trouble)
 
 
 async def _converse(client: ByteStream, answer: Answerer) -> None:

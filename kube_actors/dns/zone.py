@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
+from kube_actors.api import is_ip_address
 from kube_actors.dns.records import Host, Port, Records, ServiceRecord
 
 SCHEMA = "1.1.0"
@@ -160,7 +161,7 @@ class Zone:
         return Answer(exists=False)
 
     def _external(self, name: str, kind: str, inner: list[str], target: str) -> Answer:
-        if inner or _is_address(target):
+        if inner or is_ip_address(target):
             return Answer(exists=False)
         alias = "" if kind in ("CNAME", "ANY") else target.lower()
         return Answer(records=(Record(name, "CNAME", f"{target}."),), alias=alias)
@@ -229,14 +230,6 @@ def _addresses(name: str, kind: str, addresses: Iterable[str]) -> Iterator[Recor
         family = "AAAA" if ":" in address else "A"
         if kind in (family, "ANY"):
             yield Record(name, family, address)
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def _address_of(labels: list[str]) -> str | None:

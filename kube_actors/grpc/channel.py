@@ -257,6 +257,3 @@ class Channel:
                 self._spawn(connection.run)
                 return connection
             raise GrpcError(Code.UNAVAILABLE, "; ".join(failures), received=False)
-
-
-__all__ = ["Channel", "Dial", "Endpoint", "Subchannel", "dial_tcp"]

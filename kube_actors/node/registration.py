@@ -9,7 +9,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
-from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
+from kube_actors.api import HEALTHY_CONDITIONS, Object, new_condition, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
@@ -124,14 +124,7 @@ def node_status(
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
         conditions.append(
-            {
-                "type": kind,
-                "status": status,
-                "lastHeartbeatTime": stamp,
-                "lastTransitionTime": since or stamp,
-                "reason": reason,
-                "message": message,
-            }
+            new_condition(kind, status, reason, message, since or stamp, lastHeartbeatTime=stamp)
         )
     others = [
         entry for kind, entry in before.items() if kind not in {c[0] for c in HEALTHY_CONDITIONS}

@@ -7,6 +7,7 @@ import logging
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 import anyio
@@ -14,7 +15,7 @@ import orjson
 from anyio.abc import ByteStream, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from kube_actors.actor.tcp import accept_stream, rate_limited
+from kube_actors.actor.tcp import rate_limited, serve_streams
 from kube_actors.host import close_on_fork
 
 _ASKERS_MAX, _HEAD_BYTES_MAX, _PATIENCE_S, _AGAIN_S = 16, 8192, 2.0, 5.0
@@ -70,23 +71,18 @@ class HealthPorts:
                 await anyio.sleep(_AGAIN_S)
 
     async def _listen(self, port: int) -> None:
-        room = anyio.Semaphore(_ASKERS_MAX)
         with close_on_fork(self._make()) as listener:
             listener.setblocking(False)
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             listener.bind((self._address, port))
             listener.listen()
             async with anyio.create_task_group() as tasks:
-                while True:
-                    await room.acquire()
-                    asker = await accept_stream(listener, self._trouble)
-                    tasks.start_soon(self._answer, asker, port, room)
+                answer = partial(self._answer, port)
+                await serve_streams(listener, answer, tasks, _ASKERS_MAX, self._trouble)
 
-    async def _answer(self, asker: ByteStream, port: int, room: anyio.Semaphore) -> None:
+    async def _answer(self, port: int, asker: ByteStream) -> None:
         faults = (anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.BrokenResourceError)
-        async with asker:
-            with anyio.move_on_after(_PATIENCE_S), suppress(*faults):
-                await BufferedByteReceiveStream(asker).receive_until(b"\r\n\r\n", _HEAD_BYTES_MAX)
-                if health := self._said.get(port):
-                    await asker.send(health.response())
-        room.release()
+        with anyio.move_on_after(_PATIENCE_S), suppress(*faults):
+            await BufferedByteReceiveStream(asker).receive_until(b"\r\n\r\n", _HEAD_BYTES_MAX)
+            if health := self._said.get(port):
+                await asker.send(health.response())

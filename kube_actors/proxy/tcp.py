@@ -16,7 +16,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
 from kube_actors.actor import Actor
-from kube_actors.actor.tcp import accept_stream, listen_tcp, rate_limited
+from kube_actors.actor.tcp import listen_tcp, rate_limited, serve_streams
 from kube_actors.outbound import connect_tcp
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
@@ -75,7 +75,6 @@ async def _accept_all(
     clock: Callable[[], float],
 ) -> None:
     address, port = listener.getsockname()[:2]
-    room = anyio.Semaphore(limits.connections_max)
 
     @rate_limited
     def trouble(text: str) -> None:
@@ -89,19 +88,8 @@ async def _accept_all(
         except BaseException:
             _reset(client)
             raise
-        finally:
-            room.release()
-            await anyio.aclose_forcefully(client)
 
-    while True:
-        # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
-        await room.acquire()
-        try:
-            client = await accept_stream(listener, trouble)
-        except BaseException:
-            room.release()
-            raise
-        connections.start_soon(handle, client)
+    await serve_streams(listener, handle, connections, limits.connections_max, trouble)
 
 
 async def _carry(

@@ -1,6 +1,5 @@
 """The wiring of one process of a group: its TCP network, its actor and its data directory."""
 
-import ipaddress
 import os
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
@@ -11,6 +10,7 @@ import anyio
 from attrs import evolve, frozen
 
 from kube_actors.actor import Actor, ActorSystem, TcpNetwork, Tls
+from kube_actors.actor.tcp import is_loopback
 from kube_actors.consensus import LabError
 from kube_actors.store.disk import FileDisk, Recovered
 
@@ -37,7 +37,7 @@ class Group:
         endpoints = [parse_endpoint(peer) for peer in self.peers]
         if len(set(endpoints)) < len(endpoints):
             raise LabError(f"peers has an address twice: {', '.join(self.peers)}")
-        remote = [host for host, _ in endpoints if not _is_loopback(host)]
+        remote = [host for host, _ in endpoints if not is_loopback(host)]
         if remote and self.tls is None and not self.plain:
             raise LabError(
                 f"{remote[0]} is not a loopback address: configure mutual TLS, or allow plain TCP, "
@@ -61,13 +61,6 @@ def parse_endpoint(peer: str) -> tuple[str, int]:
     if not (host and port.isascii() and port.isdigit() and len(port) < 6 and 0 < int(port) < 65536):
         raise LabError(f"peer {peer!r}: expected HOST:PORT, such as 127.0.0.1:7001")
     return host.strip("[]"), int(port)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 @asynccontextmanager

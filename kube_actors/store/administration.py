@@ -1,6 +1,6 @@
 """Administrative methods of the store client: membership, leader transfer and alarms."""
 
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from kube_actors.store.messages import (
     ActivateAlarm,
@@ -24,6 +24,14 @@ from kube_actors.store.messages import (
     UpdateMember,
 )
 
+T = TypeVar("T")
+
+
+def response_as(kind: type[T], response: object) -> T:
+    """Return a member's response, which must be of this type."""
+    assert isinstance(response, kind)
+    return response
+
 
 class _Caller(Protocol):
     async def _read(self, request: Any) -> Any: ...
@@ -39,9 +47,7 @@ class Administration:
 
     async def members(self: _Caller, *, serializable: bool = False) -> tuple[MemberInfo, ...]:
         """List all members, including learners; ``serializable`` reads one member's local state."""
-        response = await self._read(ListMembers(serializable))
-        assert isinstance(response, Members)
-        return response.members
+        return response_as(Members, await self._read(ListMembers(serializable))).members
 
     async def add_member(
         self: _Caller,
@@ -65,23 +71,18 @@ class Administration:
             MembershipRefused: The group rejected the change.
         """
         response = await self._write(AddMember(name, peer_urls, client_urls, learner, address))
-        assert isinstance(response, Members)
-        return response.members[-1]
+        return response_as(Members, response).members[-1]
 
     async def remove_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
         """Remove a member by ID and return the rest. Raises MemberNotFound, MembershipRefused."""
-        response = await self._write(RemoveMember(member))
-        assert isinstance(response, Members)
-        return response.members
+        return response_as(Members, await self._write(RemoveMember(member))).members
 
     async def promote_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
         """Promote a learner to a voter and return all members.
 
         Raises LearnerNotReady, MemberNotFound, MembershipRefused.
         """
-        response = await self._write(PromoteMember(member))
-        assert isinstance(response, Members)
-        return response.members
+        return response_as(Members, await self._write(PromoteMember(member))).members
 
     async def update_member(
         self: _Caller,
@@ -96,14 +97,11 @@ class Administration:
         Raises MemberNotFound.
         """
         response = await self._write(UpdateMember(member, peer_urls, client_urls, name))
-        assert isinstance(response, Members)
-        return response.members
+        return response_as(Members, response).members
 
     async def move_leader(self: _Caller, target: int) -> MemberStatus:
         """Transfer leadership to member ``target``. Raises MemberNotFound, MembershipRefused."""
-        response = await self._write(MoveLeader(target))
-        assert isinstance(response, MemberStatus)
-        return response
+        return response_as(MemberStatus, await self._write(MoveLeader(target)))
 
     async def member_started(self: _Caller, member: int, incarnation: int) -> None:
         """Tell the group which disk a member runs on, so that a later loss of that disk is noticed.
@@ -115,30 +113,20 @@ class Administration:
 
     async def alarms(self: _Caller) -> tuple[Alarm, ...]:
         """Return the active alarms (a linearizable read)."""
-        response = await self._read(ListAlarms())
-        assert isinstance(response, Alarms)
-        return response.alarms
+        return response_as(Alarms, await self._read(ListAlarms())).alarms
 
     async def activate_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
         """Activate an alarm for a member and return it, or the existing one if already active."""
-        response = await self._write(ActivateAlarm(member, kind))
-        assert isinstance(response, Alarms)
-        return response.alarms
+        return response_as(Alarms, await self._write(ActivateAlarm(member, kind))).alarms
 
     async def disarm_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
         """Disarm an alarm and return those cleared; ``member`` 0 means all members."""
-        response = await self._write(DisarmAlarm(member, kind))
-        assert isinstance(response, Alarms)
-        return response.alarms
+        return response_as(Alarms, await self._write(DisarmAlarm(member, kind))).alarms
 
     async def leases(self: _Caller) -> tuple[int, ...]:
         """Return the IDs of all leases in the order they were granted (a linearizable read)."""
-        response = await self._read(ListLeases())
-        assert isinstance(response, Leases)
-        return response.ids
+        return response_as(Leases, await self._read(ListLeases())).ids
 
     async def defragment(self: _Caller) -> MemberStatus:
         """Defragment the first member that responds and return its status afterwards."""
-        response = await self._read(Defragment())
-        assert isinstance(response, MemberStatus)
-        return response
+        return response_as(MemberStatus, await self._read(Defragment()))

@@ -20,7 +20,7 @@ from kube_actors.actor import (
     Overloaded,
     Unreachable,
 )
-from kube_actors.store.administration import Administration
+from kube_actors.store.administration import Administration, response_as
 from kube_actors.store.config import member_address
 from kube_actors.store.messages import (
     AtRevision,
@@ -129,21 +129,15 @@ class StoreClient(Administration):
 
     async def txn(self, request: Txn) -> TxnDone:
         """Apply a transaction, failing over only if it was not received. Raises OutcomeUnknown."""
-        response = await self._write(request)
-        assert isinstance(response, TxnDone)
-        return response
+        return response_as(TxnDone, await self._write(request))
 
     async def current_revision(self) -> int:
         """Return the current revision, confirmed by the leader (ReadIndex)."""
-        response = await self._read(CurrentRevision())
-        assert isinstance(response, AtRevision)
-        return response.revision
+        return response_as(AtRevision, await self._read(CurrentRevision())).revision
 
     async def compact(self, revision: int) -> int:
         """Compact history before ``revision``. Raises Compacted, FutureRevision, OutcomeUnknown."""
-        response = await self._write(Compact(revision))
-        assert isinstance(response, AtRevision)
-        return response.revision
+        return response_as(AtRevision, await self._write(Compact(revision))).revision
 
     async def lease(
         self, request: LeaseGrant | LeaseRevoke | LeaseKeepAlive | LeaseTimeToLive
@@ -156,15 +150,11 @@ class StoreClient(Administration):
 
     async def status(self) -> MemberStatus:
         """Return the status of the first member that responds."""
-        response = await self._read(GetStatus())
-        assert isinstance(response, MemberStatus)
-        return response
+        return response_as(MemberStatus, await self._read(GetStatus()))
 
     async def hash(self, revision: int = 0) -> Hashed:
         """Return a hash of the keyspace up to a revision, from the first member that responds."""
-        response = await self._read(GetHash(revision))
-        assert isinstance(response, Hashed)
-        return response
+        return response_as(Hashed, await self._read(GetHash(revision)))
 
     async def on_behalf(self, request: OnBehalf) -> Any:
         """Run a request with an etcd user's permissions, and return that request's response.
@@ -181,9 +171,7 @@ class StoreClient(Administration):
 
     async def auth_status(self) -> AuthStatus:
         """Return whether authentication is enabled for the etcd endpoint."""
-        response = await self._read(GetAuthStatus())
-        assert isinstance(response, AuthStatus)
-        return response
+        return response_as(AuthStatus, await self._read(GetAuthStatus()))
 
     async def enable_auth(self, token_key: bytes) -> None:
         """Enable authentication, with ``token_key`` as the key that signs auth tokens.
@@ -194,15 +182,11 @@ class StoreClient(Administration):
 
     async def password_of(self, name: str) -> User:
         """Return a user including the password hash. Raises AccessRefused."""
-        response = await self._read(GetPassword(name))
-        assert isinstance(response, User)
-        return response
+        return response_as(User, await self._read(GetPassword(name)))
 
     async def issue_token(self, user: User) -> str:
         """Issue a token after a password check. Raises AccessRefused if the password changed."""
-        response = await self._read(IssueToken(user.name, user.since))
-        assert isinstance(response, Token)
-        return response.token
+        return response_as(Token, await self._read(IssueToken(user.name, user.since))).token
 
     def watch(self, request: Watch) -> AbstractAsyncContextManager[AsyncIterator[Watched]]:
         """Open a watch on the first member that responds. A later failure ends the watch."""

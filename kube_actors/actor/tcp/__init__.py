@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.actor.tcp import listening
-from kube_actors.actor.tcp.addresses import bind_shared_udp, listen_tcp, resolve
+from kube_actors.actor.tcp.addresses import bind_shared_udp, is_loopback, listen_tcp, resolve
 from kube_actors.actor.tcp.bare_stream import BareStream
-from kube_actors.actor.tcp.listening import accept_stream
+from kube_actors.actor.tcp.listening import accept_stream, serve_streams
 from kube_actors.actor.tcp.rate_limited_log import rate_limited
 from kube_actors.serialization import trusting
 
@@ -31,10 +31,12 @@ __all__ = [
     "Tls",
     "accept_stream",
     "bind_shared_udp",
+    "is_loopback",
     "listen_tcp",
     "listening",
     "mutual_tls",
     "rate_limited",
     "resolve",
+    "serve_streams",
     "trusting",
 ]

@@ -85,3 +85,11 @@ async def bind_shared_udp(host: str, port: int) -> UDPSocket:
     except BaseException:
         made.close()
         raise
+
+
+def is_loopback(host: str) -> bool:
+    """Check whether a host is ``localhost`` or a loopback address, which may be in brackets."""
+    try:
+        return ip_address(host.strip("[]")).is_loopback
+    except ValueError:
+        return host == "localhost"

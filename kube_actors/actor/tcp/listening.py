@@ -10,7 +10,7 @@ import errno
 import os
 import socket
 import ssl
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 import anyio
@@ -107,6 +107,29 @@ async def accept_stream(listener: socket.socket, on_error: Callable[[str], None]
         stream = _open_stream(sock)
         if stream is not None:
             return stream
+
+
+async def serve_streams(
+    listener: socket.socket,
+    handle: Callable[[ByteStream], Awaitable[None]],
+    tasks: TaskGroup,
+    connections_max: int,
+    on_error: Callable[[str], None],
+) -> None:
+    """Until cancelled, run ``handle`` in ``tasks`` for each client, and then close its stream."""
+    room = anyio.Semaphore(connections_max)
+
+    async def serve_one(client: ByteStream) -> None:
+        try:
+            await handle(client)
+        finally:
+            room.release()
+            await anyio.aclose_forcefully(client)
+
+    while True:
+        # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
+        await room.acquire()
+        tasks.start_soon(serve_one, await accept_stream(listener, on_error))
 
 
 def _open_stream(sock: socket.socket) -> ByteStream | None:

@@ -7,7 +7,6 @@ semantics are structured-merge-diff's and the messages apimachinery's. Built-in 
 share one implementation, driven by their schemas.
 """
 
-from kube_actors.api.apply.migration import LAST_APPLIED
 from kube_actors.api.apply.ownership import Writer
 from kube_actors.api.apply.packing import packed, restamped, unpacked
 from kube_actors.api.apply.scaling import REPLICAS, SCALE, of_scale, of_workload
@@ -17,7 +16,6 @@ from kube_actors.api.apply.writing import applied, created, is_same, rechecked, 
 
 __all__ = [
     "Convert",
-    "LAST_APPLIED",
     "REPLICAS",
     "SCALE",
     "Unmergeable",

@@ -25,16 +25,6 @@ class MalformedFields(ValueError):
     """A ``fieldsV1`` value is not a valid field set."""
 
 
-def node(below: Fields, *, member: bool) -> Fields:
-    """Build one node of a ``fieldsV1`` tree from its children, given in ``below``.
-
-    If ``member`` is true, the node's own field is marked as belonging to the set too.
-    """
-    if not member:
-        return below
-    return {SELF: LEAF, **below} if below else LEAF
-
-
 def union(left: Fields, right: Fields) -> Fields:
     """Return the fields that are in either set."""
     if not left or not right:

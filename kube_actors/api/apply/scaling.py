@@ -8,18 +8,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from kube_actors.api.apply.fields import LEAF, Path, difference, has, only
-from kube_actors.api.kinds import Kind
+from kube_actors.api.kinds import Kind, subresource_kind
 
 Entry = dict[str, Any]
 
-SCALE = Kind(
-    group="autoscaling",
-    version="v1",
-    kind="Scale",
-    plural="scales",
-    singular="scale",
-    schema="io.k8s.api.autoscaling.v1.Scale",
-)
+SCALE = subresource_kind("autoscaling", "Scale")
 REPLICAS = ("spec", "replicas")
 """Path of the replicas field in a Scale and in every built-in workload."""
 

@@ -15,52 +15,40 @@ from kube_actors.api.cel.program import InlineBudgetExceeded, run_within_budget
 
 if TYPE_CHECKING:
     from kube_actors.api.cel.checking import Variable
-    from kube_actors.api.cel.declarations import Declaration, declared
+    from kube_actors.api.cel.declarations import declared
     from kube_actors.api.cel.devices import device_selector, device_value
-    from kube_actors.api.cel.errors import CelError, CostExceeded, EvaluationError, Issue, Refused
+    from kube_actors.api.cel.errors import CelError, CostExceeded, EvaluationError, Refused
     from kube_actors.api.cel.functions import (
-        AUTHORIZER,
-        JSON_PATCH,
-        STANDARD,
         Authorizer,
         Decision,
         PathCheck,
         ResourceCheck,
-        joined,
         parse_version,
     )
-    from kube_actors.api.cel.program import Environment, Outcome, Program
-    from kube_actors.api.cel.types import BOOL, DYN, NULL, STRING, Struct, Type, list_of
-    from kube_actors.api.cel.validations import Findings, Validations
+    from kube_actors.api.cel.program import Environment, Outcome
+    from kube_actors.api.cel.types import BOOL, DYN, NULL, STRING, Type
+    from kube_actors.api.cel.validations import Validations
     from kube_actors.api.cel.values import Made
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
-    "AUTHORIZER",
     "Authorizer",
     "BOOL",
     "CelError",
     "CostExceeded",
     "DYN",
     "Decision",
-    "Declaration",
     "Environment",
     "EvaluationError",
-    "Findings",
-    "Issue",
-    "JSON_PATCH",
     "InlineBudgetExceeded",
     "Made",
     "NULL",
     "Outcome",
     "PathCheck",
-    "Program",
     "Refused",
     "ResourceCheck",
-    "STANDARD",
     "STRING",
-    "Struct",
     "Type",
     "Validations",
     "Variable",
@@ -68,7 +56,5 @@ __all__ = [
     "device_selector",
     "device_value",
     "run_within_budget",
-    "joined",
-    "list_of",
     "parse_version",
 ]

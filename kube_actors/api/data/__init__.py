@@ -7,7 +7,7 @@ Descriptions for ``kubectl explain`` come from the official ``kubernetes`` packa
 installed. Nothing here is read when the package is imported.
 """
 
-from kube_actors.api.data.files import Schema, Zeros, definitions, zeros
+from kube_actors.api.data.files import Zeros, definitions, zeros
 from kube_actors.api.data.official_client import descriptions, parameter_description
 
-__all__ = ["Schema", "Zeros", "definitions", "descriptions", "parameter_description", "zeros"]
+__all__ = ["Zeros", "definitions", "descriptions", "parameter_description", "zeros"]

@@ -13,7 +13,6 @@ from kube_actors.api.definitions.naming import (
     is_protected,
 )
 from kube_actors.api.definitions.served import CLEANUP, kinds_without_schemas, served_kinds
-from kube_actors.api.definitions.versions import version_order
 
 __all__ = [
     "CLEANUP",
@@ -25,6 +24,5 @@ __all__ = [
     "is_true",
     "kinds_without_schemas",
     "served_kinds",
-    "version_order",
     "with_condition",
 ]

@@ -20,7 +20,6 @@ from kube_actors.api.manifest.documents import (
     flatten_manifest,
     load_manifest,
     parse_manifest,
-    parse_yaml,
 )
 from kube_actors.api.manifest.invalid_utf8 import decode_json_body, dump_json, load_json, valid_utf8
 from kube_actors.api.manifest.json_text import (
@@ -67,7 +66,6 @@ __all__ = [
     "malformed",
     "nested_deeper",
     "parse_manifest",
-    "parse_yaml",
     "read_configuration",
     "too_many_nodes",
 ]

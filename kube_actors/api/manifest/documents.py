@@ -104,8 +104,3 @@ def parse_manifest(text: str | bytes) -> list[Object]:
     """Return the objects of all documents in order; raises ``MalformedManifest``."""
     with _as_malformed():
         return [each.value for each in _objects(parse_documents(text, allow_duplicates=True))]
-
-
-def parse_yaml(text: str | bytes) -> list[Object]:
-    """Parse a manifest; an alias of ``parse_manifest``."""
-    return parse_manifest(text)

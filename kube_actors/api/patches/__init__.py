@@ -7,11 +7,10 @@ patch is a 400 ``StatusError``, one that cannot be applied to this document a 42
 from kube_actors.api.patches.equality import same
 from kube_actors.api.patches.json_patch import check_operations, json_patch
 from kube_actors.api.patches.merge_patch import merge_patch
-from kube_actors.api.patches.merge_rules import MergeRules, merge_rules
+from kube_actors.api.patches.merge_rules import merge_rules
 from kube_actors.api.patches.strategic import strategic_merge_patch
 
 __all__ = [
-    "MergeRules",
     "check_operations",
     "json_patch",
     "merge_patch",

@@ -17,7 +17,6 @@ from kube_actors.api.schema.scalars import Clean, FieldPath, Node, Report, Walk
 Schema = Mapping[str, Any]
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
 _EMBEDDED = "x-kubernetes-embedded-resource"
-_OWN = ("apiVersion", "kind", "metadata")
 _COMPOUND = (dict, list)
 
 

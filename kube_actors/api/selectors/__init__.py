@@ -16,11 +16,9 @@ from kube_actors.api.selectors.labels import (
     NOTHING,
     LabelSelector,
     Operator,
-    Requirement,
     from_label_selector,
     from_labels,
     parse_label_selector,
-    requirement,
 )
 from kube_actors.api.selectors.nodes import NAME_FIELD, NodeTerm, allows, node_term, required_terms
 
@@ -32,7 +30,6 @@ __all__ = [
     "NOTHING",
     "NodeTerm",
     "Operator",
-    "Requirement",
     "aggregated_rules",
     "allows",
     "check_fields",
@@ -43,5 +40,4 @@ __all__ = [
     "parse_field_selector",
     "parse_label_selector",
     "required_terms",
-    "requirement",
 ]

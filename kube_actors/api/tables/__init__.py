@@ -11,10 +11,9 @@ from kube_actors._base.lazy import lazy_exports
 if TYPE_CHECKING:
     from kube_actors.api.tables.durations import human_duration
     from kube_actors.api.tables.printer import Printer
-    from kube_actors.api.tables.printers import printer_of
     from kube_actors.api.tables.table import to_table
     from kube_actors.api.tables.workloads import SCALES
 else:
     __getattr__ = lazy_exports(__name__)
 
-__all__ = ["Printer", "SCALES", "human_duration", "printer_of", "to_table"]
+__all__ = ["Printer", "SCALES", "human_duration", "to_table"]

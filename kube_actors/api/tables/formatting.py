@@ -74,11 +74,3 @@ def cut_short(listed: Sequence[str], most: int, empty: str = NONE) -> str:
         return empty
     shown = ",".join(listed[:most])
     return f"{shown} + {len(listed) - most} more..." if len(listed) > most else shown
-
-
-def has_condition(obj: Object, type_: str) -> bool:
-    """Check whether the object has a condition of this type with status True."""
-    return any(
-        each.get("type") == type_ and each.get("status") == "True"
-        for each in status(obj).get("conditions") or ()
-    )

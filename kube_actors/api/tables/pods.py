@@ -8,8 +8,9 @@ from typing import Any
 
 from attrs import define
 
+from kube_actors.api.conditions import has_condition
 from kube_actors.api.tables.durations import age, human_duration, parse_time
-from kube_actors.api.tables.formatting import NONE, Object, has_condition, meta, name, spec, status
+from kube_actors.api.tables.formatting import NONE, Object, meta, name, spec, status
 from kube_actors.api.tables.printer import Printer, columns
 
 _UNREACHABLE = "NodeLost"

@@ -3,13 +3,13 @@
 from itertools import chain, repeat
 from typing import Any
 
+from kube_actors.api.conditions import has_condition
 from kube_actors.api.tables.durations import age, human_duration, parse_time, since
 from kube_actors.api.tables.formatting import (
     NONE,
     UNSET,
     Object,
     containers_and_images,
-    has_condition,
     labels_text,
     meta,
     name,

@@ -3,7 +3,7 @@
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import SET_OPERATORS, label_selector, set_operator
-from kube_actors.api.validation.numbers import each_at
+from kube_actors.api.validation.numbers import each_at, named
 
 GROUP = "rbac.authorization.k8s.io"
 
@@ -77,8 +77,7 @@ def _binding(obj: Tree, kinds: tuple[str, ...]) -> Causes:
     if not name:
         yield Cause.required("roleRef.name")
     else:
-        for fault in names.path_segment(name):
-            yield Cause.invalid("roleRef.name", name, fault)
+        yield from named(name, "roleRef.name", names.path_segment)
     cluster_wide = len(kinds) == 1
     for index, subject in enumerate(obj.get("subjects") or ()):
         yield from _subject(subject, f"subjects[{index}]", cluster_wide)

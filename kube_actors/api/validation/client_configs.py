@@ -12,7 +12,9 @@ from cryptography import x509
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import named
 
+REVIEWS = ("v1", "v1beta1")
 _FORM = "; desired format: https://host[/path]"
 
 
@@ -81,3 +83,17 @@ def _service(service: Tree, path: str) -> Causes:
             yield Cause.invalid(f"{path}.path", given, f"segment[{index}] may not be empty")
         for fault in faults:
             yield Cause.invalid(f"{path}.path", given, f"segment[{index}]: {fault}")
+
+
+def review_versions(versions: list[str], path: str, if_none: str = "") -> Causes:
+    """Validate the review versions that a webhook accepts; ``if_none`` details an empty list."""
+    if not versions:
+        yield Cause.required(path, if_none)
+        return
+    for index, version in enumerate(versions):
+        if version in versions[:index]:
+            yield Cause.invalid(f"{path}[{index}]", version, "duplicate version")
+            continue
+        yield from named(version, f"{path}[{index}]", names.dns1035_label)
+    if not any(version in REVIEWS for version in versions):
+        yield Cause.invalid(path, versions, f"must include at least one of {', '.join(REVIEWS)}")

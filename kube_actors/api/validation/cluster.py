@@ -5,6 +5,7 @@ from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import known_finalizer, labels
 from kube_actors.api.validation.numbers import (
     NOT_NEGATIVE,
+    named,
     not_negative,
     one_of,
     quantity,
@@ -24,8 +25,7 @@ _TOLERATED = ("key", "operator", "value", "effect")
 def namespace(obj: Tree) -> Causes:
     """Validate a Namespace (``ValidateNamespace``): spec finalizers must be qualified names."""
     for finalizer in (obj.get("spec") or {}).get("finalizers") or ():
-        for fault in names.qualified_name(finalizer):
-            yield Cause.invalid("spec.finalizers", finalizer, fault)
+        yield from named(finalizer, "spec.finalizers", names.qualified_name)
         yield from known_finalizer(finalizer, "spec.finalizers")
 
 
@@ -36,8 +36,7 @@ def node(obj: Tree) -> Causes:
         # Taints were once an annotation, and Kubernetes still reports them under metadata.
         yield from taints(spec["taints"], "metadata.taints")
     for index, block in enumerate(spec.get("podCIDRs") or ()):
-        for fault in names.cidr(block):
-            yield Cause.invalid(f"spec.podCIDRs[{index}]", block, fault)
+        yield from named(block, f"spec.podCIDRs[{index}]", names.cidr)
     blocks = spec.get("podCIDRs") or []
     if len({":" in block for block in blocks}) < len(blocks):
         detail = "may specify no more than one CIDR for each IP family"
@@ -137,8 +136,7 @@ def runtime_class(obj: Tree) -> Causes:
     Source: Kubernetes' ``ValidateRuntimeClass``.
     """
     handler = obj.get("handler") or ""
-    for fault in names.dns1123_label(handler):
-        yield Cause.invalid("handler", handler, fault)
+    yield from named(handler, "handler", names.dns1123_label)
     yield from resources({"limits": (obj.get("overhead") or {}).get("podFixed")}, "overhead")
     scheduling = obj.get("scheduling") or {}
     yield from labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")

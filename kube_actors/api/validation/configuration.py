@@ -6,7 +6,7 @@ import orjson
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import unchanged
+from kube_actors.api.validation.numbers import named, unchanged
 
 SIZE_MAX_BYTES = 1024 * 1024
 _SEALED = "field is immutable when `immutable` is set"
@@ -34,15 +34,13 @@ def config_map(obj: Tree) -> Causes:
     data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     total = 0
     for key, value in data.items():
-        for fault in names.config_key(key):
-            yield Cause.invalid(f"data[{key}]", key, fault)
+        yield from named(key, f"data[{key}]", names.config_key)
         if key in binary:
             detail = "duplicate of key present in binaryData"
             yield Cause.invalid(f"data[{key}]", key, detail)
         total += len(value) if value.isascii() else len(value.encode())
     for key, value in binary.items():
-        for fault in names.config_key(key):
-            yield Cause.invalid(f"binaryData[{key}]", key, fault)
+        yield from named(key, f"binaryData[{key}]", names.config_key)
         total += _decoded_size(value)
     if total > SIZE_MAX_BYTES:
         # Kubernetes uses an empty field path here, which it prints as "[]".
@@ -70,8 +68,7 @@ def secret(obj: Tree) -> Causes:
     """
     data, kind = obj.get("data") or {}, obj.get("type") or ""
     for key in data:
-        for fault in names.config_key(key):
-            yield Cause.invalid(f"data[{key}]", key, fault)
+        yield from named(key, f"data[{key}]", names.config_key)
     if sum(map(_decoded_size, data.values())) > SIZE_MAX_BYTES:
         yield Cause.too_long("data", SIZE_MAX_BYTES)
     for key in _KEYS.get(kind, ()):

@@ -11,21 +11,18 @@ from kube_actors.api.validation.numbers import (
     one_of,
     quantity,
     repeated,
+    spec_of,
     unchanged,
+    unseen,
 )
 from kube_actors.api.validation.pods import token_lifetime
 
 _DRIVER_NAME_MAX = 63
 
 
-def _spec(obj: Tree) -> Tree:
-    found: Tree = obj.get("spec") or {}
-    return found
-
-
 def csi_driver(obj: Tree) -> Causes:
     """Validate a CSIDriver (``ValidateCSIDriver``) whose defaults have already been applied."""
-    spec, name = _spec(obj), obj["metadata"].get("name") or ""
+    spec, name = spec_of(obj), obj["metadata"].get("name") or ""
     if len(name) > _DRIVER_NAME_MAX:
         yield Cause.too_long("metadata.name", _DRIVER_NAME_MAX)
     for key in ("attachRequired", "podInfoOnMount", "storageCapacity"):
@@ -51,20 +48,18 @@ def csi_driver_update(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidateCSIDriverUpdate``.
     """
     for key in ("attachRequired", "volumeLifecycleModes"):
-        yield from unchanged(_spec(new).get(key), _spec(old).get(key), f"spec.{key}")
+        yield from unchanged(spec_of(new).get(key), spec_of(old).get(key), f"spec.{key}")
 
 
 def csi_node(obj: Tree) -> Causes:
     """Validate a CSINode (``ValidateCSINode``): each driver needs a node ID and a unique name."""
     seen: set[str] = set()
-    for index, driver in enumerate(_spec(obj).get("drivers") or ()):
+    for index, driver in enumerate(spec_of(obj).get("drivers") or ()):
         here, name = f"spec.drivers[{index}]", driver.get("name") or ""
         yield from driver_name(name, f"{here}.name")
         if not driver.get("nodeID"):
             yield Cause.required(f"{here}.nodeID")
-        if name in seen:
-            yield Cause.duplicate(f"{here}.name", name)
-        seen.add(name)
+        yield from unseen(name, f"{here}.name", seen)
         yield from not_negative(driver.get("allocatable") or {}, "count", f"{here}.allocatable")
         keys = driver.get("topologyKeys") or []
         for key in keys:
@@ -77,8 +72,8 @@ def csi_node_update(new: Tree, old: Tree) -> Causes:
 
     Source: Kubernetes' ``ValidateCSINodeUpdate``.
     """
-    before = {each["name"]: each for each in _spec(old).get("drivers") or ()}
-    for index, driver in enumerate(_spec(new).get("drivers") or ()):
+    before = {each["name"]: each for each in spec_of(old).get("drivers") or ()}
+    for index, driver in enumerate(spec_of(new).get("drivers") or ()):
         for key in ("nodeID", "topologyKeys") if driver["name"] in before else ():
             yield from unchanged(
                 driver.get(key), before[driver["name"]].get(key), f"spec.drivers[{index}].{key}"
@@ -90,8 +85,7 @@ def storage_capacity(obj: Tree) -> Causes:
 
     Source: Kubernetes' ``ValidateCSIStorageCapacity``.
     """
-    for fault in names.dns1123_subdomain(obj.get("storageClassName") or ""):
-        yield Cause.invalid("storageClassName", obj.get("storageClassName") or "", fault)
+    yield from named(obj.get("storageClassName") or "", "storageClassName", names.dns1123_subdomain)
     for key in ("capacity", "maximumVolumeSize"):
         if obj.get(key) is not None:
             yield from quantity(obj[key], key)
@@ -111,7 +105,7 @@ def attachment(obj: Tree) -> Causes:
 
     Source: Kubernetes' ``ValidateVolumeAttachment``.
     """
-    spec = _spec(obj)
+    spec = spec_of(obj)
     yield from driver_name(spec.get("attacher") or "", "spec.attacher")
     source = spec.get("source") or {}
     name, inline = source.get("persistentVolumeName"), source.get("inlineVolumeSpec")
@@ -122,8 +116,7 @@ def attachment(obj: Tree) -> Causes:
         detail = "must specify non empty persistentVolumeName"
         yield Cause.required("spec.source.persistentVolumeName", detail)
     yield from named(name, "spec.source.persistentVolumeName", names.dns1123_subdomain)
-    for fault in names.dns1123_subdomain(spec.get("nodeName") or ""):
-        yield Cause.invalid("spec.nodeName", spec.get("nodeName") or "", fault)
+    yield from named(spec.get("nodeName") or "", "spec.nodeName", names.dns1123_subdomain)
 
 
 def attributes_class(obj: Tree) -> Causes:
@@ -143,4 +136,4 @@ def attributes_class_update(new: Tree, old: Tree) -> Causes:
 
 def spec_update(new: Tree, old: Tree) -> Causes:
     """Validate an update of a kind whose whole spec is immutable, such as VolumeAttachment."""
-    yield from unchanged(_spec(new), _spec(old), "spec")
+    yield from unchanged(spec_of(new), spec_of(old), "spec")

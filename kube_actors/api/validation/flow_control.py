@@ -4,20 +4,11 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import names
+from kube_actors.api.builtin_kinds import ALL_VERBS
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
 
-_VERBS = (
-    "create",
-    "delete",
-    "deletecollection",
-    "get",
-    "list",
-    "patch",
-    "proxy",
-    "update",
-    "watch",
-)
+_VERBS = tuple(sorted((*ALL_VERBS, "proxy")))
 _PRECEDENCE_MAX = 10_000
 _QUEUES_MAX = 10_000_000
 _ENTROPY_BITS_MAX = 60

@@ -11,6 +11,11 @@ NOT_NEGATIVE = "must be greater than or equal to 0"
 POSITIVE = "must be greater than zero"
 
 
+def spec_of(obj: Tree) -> Tree:
+    """Return an object's ``spec``, or an empty one if it has none."""
+    return obj.get("spec") or {}
+
+
 def not_negative(tree: Tree, key: str, path: str) -> Causes:
     """Check that ``tree[key]``, if set, is not negative; ``path`` is the path of ``tree``."""
     value = tree.get(key)
@@ -65,6 +70,13 @@ def once(items: list[Any] | None, path: str, key: str = "") -> Causes:
         yield Cause.duplicate(f"{path}[{index}]{key and '.'}{key}", values[index])
 
 
+def unseen(value: str, path: str, seen: set[str]) -> Causes:
+    """Check that a value is not among those ``seen`` so far, and add it to them."""
+    if value in seen:
+        yield Cause.duplicate(path, value)
+    seen.add(value)
+
+
 def at_most(tree: Tree, key: str, path: str, most: int) -> Causes:
     """Check that the list ``tree[key]`` has at most ``most`` items."""
     if len(tree.get(key) or ()) > most:
@@ -80,8 +92,7 @@ def port(value: Any, path: str) -> Causes:
 def port_or_name(value: Any, path: str) -> Causes:
     """Validate a port given as a number or as a container port name."""
     if isinstance(value, str):
-        for fault in names.port_name(value):
-            yield Cause.invalid(path, value, fault)
+        yield from named(value, path, names.port_name)
     else:
         yield from port(value, path)
 
@@ -89,8 +100,7 @@ def port_or_name(value: Any, path: str) -> Causes:
 def count_or_percent(value: Any, path: str) -> Causes:
     """Check that a value is a non-negative integer or a percentage."""
     if isinstance(value, str):
-        for fault in names.percent(value):
-            yield Cause.invalid(path, value, fault)
+        yield from named(value, path, names.percent)
     elif value < 0:
         yield Cause.invalid(path, value, NOT_NEGATIVE)
 

@@ -147,7 +147,7 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("storage.k8s.io", "StorageClass"): storage.storage_class_update,
     ("storage.k8s.io", "VolumeAttachment"): drivers.spec_update,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,
-    ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration_update,
+    ("storagemigration.k8s.io", "StorageVersionMigration"): drivers.spec_update,
 }
 _ONLY_NEW: dict[tuple[str, str], _Check] = {("networking.k8s.io", "Ingress"): ingresses.new_ingress}
 # Kinds that skip ``_CHECKS`` on update. A stored pod may be valid only under an older rule, so only

@@ -2,17 +2,12 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import required, unchanged
-
-
-def _spec(obj: Tree) -> Tree:
-    found: Tree = obj.get("spec") or {}
-    return found
+from kube_actors.api.validation.numbers import named, required, spec_of
 
 
 def api_service(obj: Tree) -> Causes:
     """Validate an APIService (``ValidateAPIService``): its name must be ``<version>.<group>``."""
-    spec, name = _spec(obj), obj["metadata"].get("name", "")
+    spec, name = spec_of(obj), obj["metadata"].get("name", "")
     expected = f"{spec.get('version', '')}.{spec.get('group', '')}"
     if name != expected:
         yield Cause.invalid("metadata.name", name, 'must be `spec.version+"."+spec.group`')
@@ -25,13 +20,8 @@ def api_service(obj: Tree) -> Causes:
 
 def migration(obj: Tree) -> Causes:
     """Validate a StorageVersionMigration (``ValidateStorageVersionMigration``)."""
-    resource = _spec(obj).get("resource") or {}
+    resource = spec_of(obj).get("resource") or {}
     yield from required(resource, ("resource",), "spec.resource", "resource is required")
-
-
-def migration_update(new: Tree, old: Tree) -> Causes:
-    """Check that a migration's spec is unchanged."""
-    yield from unchanged(_spec(new), _spec(old), "spec")
 
 
 def event(obj: Tree) -> Causes:
@@ -45,7 +35,6 @@ def event(obj: Tree) -> Causes:
         if not obj.get(key):
             yield Cause.required(key)
     if obj.get("reportingController"):
-        for fault in names.qualified_name(obj["reportingController"]):
-            yield Cause.invalid("reportingController", obj["reportingController"], fault)
+        yield from named(obj["reportingController"], "reportingController", names.qualified_name)
     if obj.get("type") not in ("Normal", "Warning"):
         yield Cause.invalid("type", obj.get("type") or "", "has invalid value: ")

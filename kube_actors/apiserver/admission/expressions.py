@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Kind, Object, aggregate
 from kube_actors.apiserver.admission.matching import AdmissionRequest
+from kube_actors.apiserver.request import user_info
 
 if TYPE_CHECKING:
     from kube_actors.api.cel import CelError, Environment
@@ -38,14 +39,6 @@ def values_of(
 
 def review_of(request: AdmissionRequest, matched: Kind) -> Object:
     """Build the ``AdmissionRequest`` API object, without its uid and objects."""
-    user = request.user
-    info: Object = {"username": user.name}
-    if user.uid:
-        info["uid"] = user.uid
-    if user.groups:
-        info["groups"] = list(user.groups)
-    if user.extra:
-        info["extra"] = {key: list(values) for key, values in user.extra}
     review: Object = {"kind": _kind(matched, request.subresource), "resource": _resource(matched)}
     if request.subresource:
         review["subResource"] = request.subresource
@@ -57,7 +50,11 @@ def review_of(request: AdmissionRequest, matched: Kind) -> Object:
         review["name"] = request.name
     if request.namespace:
         review["namespace"] = request.namespace
-    review |= {"operation": request.operation, "userInfo": info, "dryRun": request.dry_run}
+    review |= {
+        "operation": request.operation,
+        "userInfo": user_info(request.user),
+        "dryRun": request.dry_run,
+    }
     if request.options is not None:
         review["options"] = request.options
     return review

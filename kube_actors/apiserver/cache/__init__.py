@@ -13,7 +13,7 @@ from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.feed import run_feed
 from kube_actors.apiserver.cache.history import as_of, revision_before
 from kube_actors.apiserver.cache.read_index import ReadIndex
-from kube_actors.apiserver.cache.resource import CacheEventHandler, ResourceCache
+from kube_actors.apiserver.cache.resource import ResourceCache
 from kube_actors.apiserver.cache.selection import Selection, choose
 from kube_actors.apiserver.cache.wakeup_queue import WakeQueue
 from kube_actors.apiserver.cache.watch_cache import WatchCache
@@ -24,7 +24,6 @@ __all__ = [
     "Bookmark",
     "Change",
     "Entry",
-    "CacheEventHandler",
     "Form",
     "ReadIndex",
     "ErrorWatcher",

@@ -5,16 +5,15 @@ the pipeline asks for it, after authentication and authorization. Watches and lo
 back-pressure and end when the client disconnects.
 """
 
-import ipaddress
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
-from typing import Any
 
 import anyio
 
 from kube_actors.actor import Actor
 from kube_actors.actor.loop import running_library
-from kube_actors.api import errors
+from kube_actors.api import errors, is_ip_address
+from kube_actors.apiserver.asgi_types import AsgiApp, Receive, Scope, Send
 from kube_actors.apiserver.cache import WakeQueue
 from kube_actors.apiserver.endpoints.compression import compressed, takes_gzip
 from kube_actors.apiserver.endpoints.disconnect import DisconnectScope
@@ -54,12 +53,6 @@ from kube_actors.apiserver.request import (
 )
 from kube_actors.apiserver.server import Server
 from kube_actors.client import WatchEvent
-
-Message = dict[str, Any]
-Scope = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _PROXIES_MAX = 64
 """Only the nearest forwarded addresses are parsed: a client can send 14,000, at 7 µs each."""
@@ -173,15 +166,7 @@ def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]
 def _addresses(said: bytes, peer: str) -> tuple[str, ...]:
     named = said.decode("latin-1").rsplit(",", _PROXIES_MAX)[-_PROXIES_MAX:]
     found = dict.fromkeys([*map(str.strip, named), peer])
-    return tuple(each for each in found if 0 < len(each) < 64 and _is_address(each))
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
+    return tuple(each for each in found if 0 < len(each) < 64 and is_ip_address(each))
 
 
 def _credentials(scope: Scope, headers: Mapping[bytes, bytes]) -> Credentials:

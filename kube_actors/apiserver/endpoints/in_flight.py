@@ -5,11 +5,11 @@ request queues for seats (API Priority and Fairness). A long-running request, su
 no seat but is counted against its own limit. The excess gets a 429 that asks the client to retry.
 """
 
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
+from collections.abc import Mapping
 
 from kube_actors.api import errors
 from kube_actors.api.defaults import EXEMPT
+from kube_actors.apiserver.asgi_types import Receive
 from kube_actors.apiserver.endpoints.fair_shares import FairShareLimiter
 from kube_actors.apiserver.endpoints.loop_budget import FlowPacer
 from kube_actors.apiserver.endpoints.priority_and_fairness import FlowController
@@ -17,8 +17,6 @@ from kube_actors.apiserver.flow_control import QueueTicket
 from kube_actors.apiserver.request import ANONYMOUS, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
-
-Receive = Callable[[], Awaitable[dict[str, Any]]]
 
 _FULL = "the server holds too many bytes of requests, please try again later"
 _LASTING = "the server has too many watches and other long requests open, please try again later"

@@ -5,15 +5,13 @@ an empty message. Source: apiserver's ``handlers/watch.go``, and ``wsstream``.
 """
 
 from base64 import b64encode, urlsafe_b64decode
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
+from kube_actors.apiserver.asgi_types import Message, Send
 from kube_actors.apiserver.endpoints.streaming import MESSAGE_BYTES_MAX
 from kube_actors.apiserver.http import ONE_WAY
 from kube_actors.apiserver.request import JSON, AnyAnswer, StreamResponse, WatchResponse
-
-Message = dict[str, Any]
-Send = Callable[[Message], Awaitable[None]]
 
 _PROTOCOLS = b"sec-websocket-protocol"
 _BASE64 = "base64.binary.k8s.io"

@@ -1,18 +1,14 @@
 """Stream a proxied response from a pod, Service or node, with its status and headers."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from functools import partial
-from typing import Any
 
 import anyio
 
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.api import errors
+from kube_actors.apiserver.asgi_types import Receive, Send
 from kube_actors.apiserver.request import ProxyResponse, Relayed
-
-Message = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
 
 
 async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) -> None:

@@ -8,19 +8,15 @@ be in transit.
 import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
-from typing import Any
 
 import anyio
 from wsproto import events
 from wsproto.connection import Connection, ConnectionType
 from wsproto.utilities import ProtocolError
 
+from kube_actors.apiserver.asgi_types import Message, Receive, Send
 from kube_actors.apiserver.endpoints.streaming import IDLE_S
 from kube_actors.apiserver.request import Relayed
-
-Message = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
 
 MESSAGE_BYTES_MAX = 16 << 20
 PARTING_S = 5.0

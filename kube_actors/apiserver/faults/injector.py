@@ -13,6 +13,7 @@ import orjson
 
 from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.apiserver import protobuf
+from kube_actors.apiserver.asgi_types import Send
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
 from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
@@ -25,7 +26,6 @@ from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.faults import FaultRule
 
 Bring = Callable[[Request, User, Target], Awaitable[Request]]
-Send = Callable[[dict[str, Any]], Awaitable[None]]
 
 INJECTED = "a fault was injected here"
 # Factories, not instances: a raised error keeps its traceback's frames, and so their clusters,

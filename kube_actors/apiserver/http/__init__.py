@@ -9,7 +9,8 @@ lifespan events are not.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
-from kube_actors.apiserver.http.connection import ASGI, PUT_OFF, AsgiApp, Endpoint, serve_connection
+from kube_actors.apiserver.asgi_types import AsgiApp
+from kube_actors.apiserver.http.connection import ASGI, PUT_OFF, Endpoint, serve_connection
 from kube_actors.apiserver.http.exchange import HALF_A_HEAD, MORE, ONE_WAY, ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.server import Drain, connection_handler, serve

@@ -11,7 +11,7 @@ import logging
 import math
 import ssl
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import unquote_to_bytes
 
@@ -22,7 +22,8 @@ from anyio.abc import AnyByteStream, ByteReceiveStream, ByteStream
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.loop import loop_time, run_in_thread_or_inline
 from kube_actors.actor.tcp import BareStream
-from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Message
+from kube_actors.apiserver.asgi_types import AsgiApp, Scope
+from kube_actors.apiserver.http.exchange import ClientGone, Exchange
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming, RequestReader
 from kube_actors.apiserver.http.response import plain
@@ -31,10 +32,6 @@ from kube_actors.apiserver.http.upgrade import Upgrade
 if TYPE_CHECKING:
     from kube_actors.apiserver.http.websocket import WebSocket
 
-Scope = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 PEER_FAULTS = (
     anyio.BrokenResourceError,

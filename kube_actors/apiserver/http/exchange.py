@@ -6,12 +6,12 @@ raises ``ClientGone``.
 """
 
 from collections.abc import Iterable
-from typing import Any, Protocol
+from typing import Protocol
 
+from kube_actors.apiserver.asgi_types import Message
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
 from kube_actors.apiserver.http.response import CONTINUE, LAST_CHUNK, encode_chunk, encode_head
 
-Message = dict[str, Any]
 HALF_A_HEAD = "kube_actors.response.half_a_head"
 """Custom ASGI message for fault injection: sends half the headers; the application then aborts."""
 ONE_WAY = "kube_actors.one_way"

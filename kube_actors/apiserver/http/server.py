@@ -23,13 +23,8 @@ from anyio.streams.tls import TLSAttribute
 from kube_actors._base.frozen import define, frozen
 from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.actor.tcp import listening as tcp_listening
-from kube_actors.apiserver.http.connection import (
-    PEER_FAULTS,
-    AsgiApp,
-    Closable,
-    Endpoint,
-    serve_connection,
-)
+from kube_actors.apiserver.asgi_types import AsgiApp
+from kube_actors.apiserver.http.connection import PEER_FAULTS, Closable, Endpoint, serve_connection
 from kube_actors.apiserver.http.limits import Limits
 
 _SEARCHED_MAX = 1000
@@ -289,6 +284,3 @@ def _pair(address: Any) -> tuple[str, int] | None:
     if isinstance(address, tuple) and len(address) >= 2:
         return str(address[0]), int(address[1])
     return None
-
-
-__all__ = ["Drain", "describe", "serve", "subject_name", "subject_of"]

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 
 import anyio
 
-from kube_actors.apiserver.http.exchange import Exchange, Message
+from kube_actors.apiserver.asgi_types import Message
+from kube_actors.apiserver.http.exchange import Exchange
 from kube_actors.apiserver.http.parsing import Incoming
 
 if TYPE_CHECKING:

@@ -6,7 +6,6 @@ reported as ``websocket.disconnect``.
 """
 
 from collections import deque
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any, Protocol
 
@@ -25,12 +24,10 @@ from wsproto.events import (
 from wsproto.events import Message as Part
 from wsproto.utilities import ProtocolError
 
-from kube_actors.apiserver.http.exchange import MORE, ONE_WAY, ClientGone, Exchange, Line, Message
+from kube_actors.apiserver.asgi_types import Message, Receive, Send
+from kube_actors.apiserver.http.exchange import MORE, ONE_WAY, ClientGone, Exchange, Line
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
-
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
 
 _DENIAL = "websocket.http.response."
 _FRAMES_AT_ONCE = 256

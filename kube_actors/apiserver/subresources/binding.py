@@ -3,7 +3,7 @@
 from functools import partial
 from typing import Any
 
-from kube_actors.api import BUILTIN, Cause, Kind, Object, errors
+from kube_actors.api import BUILTIN, Cause, Object, errors, subresource_kind
 from kube_actors.api.validation import metadata_annotations, metadata_labels
 from kube_actors.apiserver.admission import topology
 from kube_actors.apiserver.call import Call
@@ -14,14 +14,7 @@ from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import check_namespace, mutate_body, validate_body
 
 _PODS = BUILTIN.find("pods")
-_BINDING = Kind(
-    group="",
-    version="v1",
-    kind="Binding",
-    plural="bindings",
-    singular="binding",
-    schema="io.k8s.api.core.v1.Binding",
-)
+_BINDING = subresource_kind("", "Binding")
 
 
 async def bind(call: Call) -> ApiServerResponse:

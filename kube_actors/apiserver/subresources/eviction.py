@@ -10,7 +10,15 @@ from typing import Any
 
 import attrs
 
-from kube_actors.api import Cause, Kind, Object, StatusError, errors
+from kube_actors.api import (
+    Cause,
+    Object,
+    StatusError,
+    errors,
+    has_condition,
+    new_condition,
+    subresource_kind,
+)
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.apiserver.admission import restrict_delete
 from kube_actors.apiserver.cache import Entry
@@ -28,14 +36,7 @@ from kube_actors.apiserver.verbs import (
     validate_body,
 )
 
-_EVICTION = Kind(
-    group="policy",
-    version="v1",
-    kind="Eviction",
-    plural="evictions",
-    singular="eviction",
-    schema="io.k8s.api.policy.v1.Eviction",
-)
+_EVICTION = subresource_kind("policy", "Eviction")
 _REFUSED = "Cannot evict pod as it would violate the pod's disruption budget."
 _TOO_MANY = (
     "This pod has more than one PodDisruptionBudget, which the eviction subresource does not "
@@ -99,13 +100,9 @@ async def _delete(call: Call, options: DeleteOptions) -> None:
     now = call.server.clock.timestamp()
 
     def noted(pod: Object) -> Object:
-        condition = {
-            "type": "DisruptionTarget",
-            "status": "True",
-            "lastTransitionTime": now,
-            "reason": "EvictionByEvictionAPI",
-            "message": "Eviction API: evicting",
-        }
+        condition = new_condition(
+            "DisruptionTarget", "True", "EvictionByEvictionAPI", "Eviction API: evicting", now
+        )
         status = pod.get("status") or {}
         others = [one for one in status.get("conditions") or () if one["type"] != condition["type"]]
         return {**pod, "status": {**status, "conditions": [*others, condition]}}
@@ -154,8 +151,7 @@ def _selects(budget: Object, labels: Any) -> bool:
 
 def _spares(budget: Object, pod: Object) -> bool:
     """Check whether a pod is unready and may be evicted without using up a disruption."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    if any(one.get("type") == "Ready" and one.get("status") == "True" for one in conditions):
+    if has_condition(pod, "Ready"):
         return False
     if (budget.get("spec") or {}).get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
         return True

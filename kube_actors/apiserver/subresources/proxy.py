@@ -6,10 +6,9 @@ nodes are allowed, whatever a status claims. Simulated ones get a 503 and are ne
 """
 
 import ipaddress
-import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from contextlib import aclosing, asynccontextmanager
-from functools import cache, partial
+from functools import partial
 from urllib.parse import quote
 
 import anyio
@@ -47,6 +46,7 @@ from kube_actors.apiserver.webhooks import (
     choose_endpoint,
 )
 from kube_actors.client import ReadPods
+from kube_actors.outbound import unverified_tls
 
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")
@@ -219,16 +219,9 @@ async def _as_relayed(call: Call, answer: ApiServerResponse) -> AsyncIterator[Re
         yield Relayed(answer.status, headers, None if call.request.method == "HEAD" else pieces)
 
 
-@cache
-def _unverified() -> ssl.SSLContext:
-    context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    return context
-
-
 @asynccontextmanager
 async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIterator[Relayed]:
-    context = _unverified() if place.secure else None
+    context = unverified_tls() if place.secure else None
     raw = b"".join(_lines(call, place, path, prefix))
     try:
         async with exchange(place.address, place.port, place.address, context, raw) as response:

@@ -14,7 +14,7 @@ from kube_actors.api.validation import SET_OPERATORS, access_review
 from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
-from kube_actors.apiserver.request import AnyAnswer, User
+from kube_actors.apiserver.request import AnyAnswer, User, user_info
 from kube_actors.apiserver.verbs import mutate_body, validate_body
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
@@ -154,18 +154,6 @@ def _self_rules(call: Call, obj: Object) -> dict[str, Any]:
 
 def _self_subject(call: Call, obj: Object) -> dict[str, Any]:
     return {"userInfo": user_info(call.user)}
-
-
-def user_info(user: User) -> dict[str, Any]:
-    """Return a user as an authentication/v1 UserInfo, omitting empty fields."""
-    info: dict[str, Any] = {"username": user.name}
-    if user.uid:
-        info["uid"] = user.uid
-    if user.groups:
-        info["groups"] = list(user.groups)
-    if user.extra:
-        info["extra"] = {key: list(values) for key, values in user.extra}
-    return info
 
 
 async def _token(call: Call, obj: Object) -> dict[str, Any]:

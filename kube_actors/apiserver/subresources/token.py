@@ -11,7 +11,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api import Cause, Kind, Object, errors
+from kube_actors.api import Cause, Object, errors, subresource_kind
 from kube_actors.apiserver.admission import restrict_token
 from kube_actors.apiserver.auth import Attributes, audiences, service_account_claims
 from kube_actors.apiserver.call import Call
@@ -19,14 +19,7 @@ from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.verbs import mutate_body, validate_body
 
-_KIND = Kind(
-    group="authentication.k8s.io",
-    version="v1",
-    kind="TokenRequest",
-    plural="tokenrequests",
-    singular="tokenrequest",
-    schema="io.k8s.api.authentication.v1.TokenRequest",
-)
+_KIND = subresource_kind("authentication.k8s.io", "TokenRequest")
 _SHORTEST_S, _LONGEST_S, _DEFAULT_S = 600, 1 << 32, 3600
 _MOUNTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
 """The lifetime that marks an auto-mounted token, and its real lifetime.

@@ -204,6 +204,3 @@ def _found(done: TxnDone) -> bool:
     ranged = done.responses[0]
     assert isinstance(ranged, Ranged)
     return bool(ranged.kvs)
-
-
-__all__ = ["check_namespace", "create", "create_instead", "create_object"]

@@ -117,13 +117,13 @@ class WebhookClient:
                 reply = await self._follow(hook, path, body)
         except TimeoutError:
             text = f'Post "https://{hook.authority}{path}": context deadline exceeded'
-            raise WebhookFailed(text, timed_out=True) from None
+            raise WebhookFailed(text) from None
         except SimulatedBackend:
             raise
         except WebhookFailed as error:
             raise WebhookFailed(f'Post "https://{hook.authority}{path}": {error}') from None
         if not 200 <= reply.status < 300:
-            raise WebhookFailed(_refusal(reply), code=reply.status)
+            raise WebhookFailed(_refusal(reply))
         if not reply.body:
             raise WebhookFailed(f"0-length response with status code: {reply.status}")
         return _from_yaml(reply.body) if reply.media_type == "application/yaml" else reply.body

@@ -13,15 +13,7 @@ _OTHER_HOST = (62, 64)
 
 
 class WebhookFailed(Exception):
-    """A webhook call gave no usable response.
-
-    ``timed_out`` marks a timeout; ``code`` is the response's HTTP status, or 0.
-    """
-
-    def __init__(self, text: str, *, timed_out: bool = False, code: int = 0) -> None:
-        super().__init__(text)
-        self.timed_out = timed_out
-        self.code = code
+    """A webhook call gave no usable response."""
 
 
 def describe_connection_error(error: BaseException, host: str, port: int) -> str:

@@ -66,7 +66,7 @@ class WebhookScript:
         if self.delay_s > 0:
             await anyio.sleep(min(self.delay_s, timeout_s))
         if self.delay_s >= timeout_s:
-            raise WebhookFailed("context deadline exceeded (simulated)", timed_out=True)
+            raise WebhookFailed("context deadline exceeded (simulated)")
         if self.outcome == "fail":
             raise WebhookFailed(self.message)
         return self.outcome == "allow"

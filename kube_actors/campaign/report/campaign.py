@@ -12,8 +12,6 @@ from kube_actors.campaign.report.page import Block, Grid, Report, Section, Table
 from kube_actors.faults import Evidence
 from kube_actors.serialization import StrictConverter
 
-__all__ = ["SeedResult", "report_of", "to_json"]
-
 _RESULTS: Final = StrictConverter()
 
 

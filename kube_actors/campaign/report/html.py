@@ -11,8 +11,6 @@ from kube_actors.campaign.recording import Recording
 from kube_actors.campaign.report.spans import commits, lanes_in_order, spans
 from kube_actors.campaign.report.templates import render_template
 
-__all__ = ["render"]
-
 SCRIPTS = ("data.js", "colours.js", "layout.js", "drawing.js", "timeline.js", "table.js", "page.js")
 FATES = ("delivered", "lost", "cut", "duplicate")
 

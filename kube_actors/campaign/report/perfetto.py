@@ -13,8 +13,6 @@ from typing import Any
 from kube_actors.campaign.recording import Recording
 from kube_actors.campaign.report.spans import commits, lanes_in_order, spans
 
-__all__ = ["render"]
-
 PROCESS = 1
 MARKS = ("role", "commit")
 SLICE_US = 0.5

@@ -7,8 +7,6 @@ from attrs import frozen
 
 from kube_actors.campaign.recording import RecordedEvent, Recording
 
-__all__ = ["Span", "commits", "in_time", "lanes_in_order", "spans"]
-
 NUMBERED = re.compile(r"(.*?)[ /-]?(\d*)\Z", re.DOTALL)
 
 ENDS = {"crash": ("role", "pause"), "restart": ("down",), "pause": (), "resume": ("pause",)}

@@ -5,8 +5,8 @@ was injected. A campaign adds only its workload and its checkers. ``Forks`` make
 start that they share, where the platform allows it.
 """
 
-from kube_actors.campaign.runner.cluster_run import ClusterRun, Injection, settle
+from kube_actors.campaign.runner.cluster_run import ClusterRun, settle
 from kube_actors.campaign.runner.coalescing import CoalescingLoop
 from kube_actors.campaign.runner.forks import Forks, can_fork
 
-__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "Injection", "can_fork", "settle"]
+__all__ = ["ClusterRun", "CoalescingLoop", "Forks", "can_fork", "settle"]

@@ -15,8 +15,6 @@ from kube_actors.checkers.linearizability.models import Model
 from kube_actors.checkers.linearizability.search import Search
 from kube_actors.checkers.linearizability.shrink import BadPart, smallest_bad_part
 
-__all__ = ["Judgement", "Verdict", "check", "check_operations"]
-
 TURN_STEPS = 2_000
 
 

@@ -14,8 +14,6 @@ from typing import Any, Final
 
 from attrs import frozen
 
-__all__ = ["EdnError", "Keyword", "Placed", "read_edn", "read_items", "read_value"]
-
 
 class EdnError(ValueError):
     """Text that is not EDN. ``line`` and ``column`` count from 1."""

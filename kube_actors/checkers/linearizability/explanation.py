@@ -10,8 +10,6 @@ from kube_actors.checkers.linearizability.models import Model, format_value
 from kube_actors.checkers.linearizability.shrink import BadPart
 from kube_actors.serialization import printable
 
-__all__ = ["explain"]
-
 WIDTH = 48
 UNKNOWN_DRAWN = 8
 CUT = 60

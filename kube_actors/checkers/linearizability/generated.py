@@ -13,8 +13,6 @@ from attrs import define, evolve, field
 from kube_actors.checkers.linearizability.history import Event, Operation
 from kube_actors.checkers.linearizability.models import REFUSED, Model
 
-__all__ = ["linearizable_history", "with_altered_read"]
-
 Draw = Callable[[Random, int], tuple[str, Any]]
 
 

@@ -16,8 +16,6 @@ from kube_actors.checkers.linearizability.models import (
     scalar,
 )
 
-__all__ = ["AppendList", "GrowingSet"]
-
 
 @frozen
 class GrowingSet(Model):

@@ -12,8 +12,6 @@ from attrs import field, frozen
 
 from kube_actors.checkers.linearizability.models import IllTyped, Model
 
-__all__ = ["Event", "HistoryError", "Operation", "operations"]
-
 TYPES = ("invoke", "ok", "fail", "info")
 
 

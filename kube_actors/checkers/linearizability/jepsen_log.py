@@ -13,8 +13,6 @@ from typing import Any, Final
 from kube_actors.checkers.linearizability.edn import EdnError, read_edn
 from kube_actors.checkers.linearizability.history import HistoryError
 
-__all__ = ["is_log", "read_log"]
-
 _LOG_LINE = re.compile(
     r"\s*(?:[A-Z]{4,5}\s+(?:[\w.$-]+\s+-\s|\[\d)|\d{4}-\d\d-\d\d |(?:\d+|:nemesis)[ \t]+:\w)"
 )

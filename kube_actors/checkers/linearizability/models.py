@@ -8,8 +8,6 @@ from collections.abc import Hashable, Sequence
 from numbers import Rational
 from typing import Any, ClassVar, Final, Protocol
 
-__all__ = ["REFUSED", "Act", "IllTyped", "Model", "Refused", "exact", "same"]
-
 
 class Refused:
     """The operation, with its result, is impossible in this state."""

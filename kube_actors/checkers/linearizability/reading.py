@@ -27,8 +27,6 @@ from kube_actors.checkers.linearizability.jepsen_log import is_log, read_log
 from kube_actors.checkers.linearizability.transactions import TRANSACTION, split_transactions
 from kube_actors.serialization import InputError, Malformed, StrictConverter, decode_text
 
-__all__ = ["read_history"]
-
 FORMATS = ("edn", "json", "log")
 _NON_SPACE = re.compile(r"\S")
 

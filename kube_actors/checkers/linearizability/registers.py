@@ -16,8 +16,6 @@ from kube_actors.checkers.linearizability.models import (
     scalar,
 )
 
-__all__ = ["CasRegister", "KeyValue", "Register"]
-
 
 @frozen
 class Register(Model):

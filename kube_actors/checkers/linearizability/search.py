@@ -20,8 +20,6 @@ from attrs import define
 from kube_actors.checkers.linearizability.history import Operation
 from kube_actors.checkers.linearizability.models import REFUSED, Model, exact
 
-__all__ = ["Search"]
-
 HOPELESS = -2
 REJECTED = -1
 

@@ -17,8 +17,6 @@ from kube_actors.checkers.linearizability.models import Model, exact
 from kube_actors.checkers.linearizability.search import Search
 from kube_actors.delta_debugging import remove_chunks
 
-__all__ = ["BadPart", "smallest_bad_part"]
-
 TRY_STEPS = 4_000
 STEPS_PER_OPERATION = 20
 

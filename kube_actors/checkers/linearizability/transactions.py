@@ -14,8 +14,6 @@ from attrs import evolve
 from kube_actors.checkers.linearizability.history import Event, HistoryError
 from kube_actors.checkers.linearizability.models import exact, format_value
 
-__all__ = ["TRANSACTION", "split_transactions"]
-
 TRANSACTION: Final = "txn"
 NAMES: Final = {"append": "append", "r": "read", "w": "write"}
 

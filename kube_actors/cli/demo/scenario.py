@@ -9,7 +9,7 @@ from typing import Any, Literal
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.api import StatusError
+from kube_actors.api import StatusError, has_condition
 from kube_actors.cli.demo.pods import PORT, CoroutinePods, ProcessPods
 from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, load
@@ -328,5 +328,4 @@ def name(obj: Object) -> str:
 
 def is_ready(pod: Object) -> bool:
     """Check whether a pod's Ready condition is true."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+    return has_condition(pod, "Ready")

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.cli.flags import F
 from kube_actors.cli.lab.step import offer_trace
-from kube_actors.cli.lab.subject import F, given_options, subject_options
+from kube_actors.cli.lab.subject import given_options, subject_options
 from kube_actors.cli.output import echo, echo_report, is_terminal, show_progress
 from kube_actors.cli.parameters import Duration, parse_assignments
 

@@ -4,7 +4,7 @@ They are put before the user's own on the command line, so a replay command need
 """
 
 import shlex
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 from click.core import ParameterSource
 
+from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import make_runner
@@ -42,7 +43,7 @@ _TO_COMPLETE = (
     "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
 )
 _MERGED = ("env", "set", "values", "setup", "copy", "certificate", "ignore")
-_OPTIONS = (
+configuration_options = together(
     click.option(
         "--config",
         type=InputPath(),
@@ -56,13 +57,7 @@ _OPTIONS = (
     click.option("--save-config", is_flag=True, help=f"Write the options to {DEFAULT_FILE}."),
     click.option("--dry-run", is_flag=True, help="Print the complete command, and run nothing."),
 )
-
-
-def configuration_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options that ``ConfiguredCommand`` handles itself."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the options that ``ConfiguredCommand`` handles itself."""
 
 
 class ConfiguredCommand(click.Command):

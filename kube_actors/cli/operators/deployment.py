@@ -1,17 +1,17 @@
 """The options of ``kube-actors test`` that install the operator from its chart or manifests."""
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.flags import together
 from kube_actors.cli.operators.once import once
 from kube_actors.cli.parameters import InputPath, Manifest
 
 if TYPE_CHECKING:
     from kube_actors.operators import Deployment
 
-_OPTIONS = (
+deployment_options = together(
     click.option(
         "--from",
         "sources",
@@ -49,13 +49,7 @@ _OPTIONS = (
         help="With --from and --operator: let the operator reach more than the API server.",
     ),
 )
-
-
-def deployment_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add ``--from`` (the operator's Helm chart or manifests) and related options to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds ``--from`` (the operator's Helm chart or manifests) and related options to a command."""
 
 
 def make_deployment(options: dict[str, Any]) -> "Deployment | None":

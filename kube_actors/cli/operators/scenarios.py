@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions
+from kube_actors.cli.flags import together
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import Manifest
 
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest, Verdict
 
 
-_OPTIONS = (
+scenario_options = together(
     click.option(
         "--example",
         type=Manifest(),
@@ -29,13 +30,7 @@ _OPTIONS = (
     ),
     click.option("--list-scenarios", is_flag=True, help="With --example: list the scenarios."),
 )
-
-
-def scenario_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add ``--example``, from which test scenarios are generated, and its related options."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds ``--example``, from which test scenarios are generated, and its related options."""
 
 
 def make_search(

@@ -1,18 +1,18 @@
 """The options of ``kube-actors test`` for what an operator needs outside the API."""
 
-from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from kube_actors.cli.flags import together
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest, Record
 
-_OPTIONS = (
+stand_in_options = together(
     click.option(
         "--stand-ins", type=InputPath(), help="Scripted responses to its HTTP and exec calls."
     ),
@@ -25,13 +25,7 @@ _OPTIONS = (
         "--images", type=InputPath(), help="An image catalogue: Python programs that its pods run."
     ),
 )
-
-
-def stand_in_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add ``--stand-ins`` and its related options to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds ``--stand-ins`` and its related options to a command."""
 
 
 def suggest_stand_ins(fault_free: "Record") -> None:

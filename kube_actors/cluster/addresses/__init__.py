@@ -4,7 +4,6 @@ Covers the loopback address block, the ``kubernetes`` Service and cluster DNS.
 """
 
 from kube_actors.cluster.addresses.api_endpoint import run_api_endpoint
-from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import (
     announce_dns,
     dns_endpoint,
@@ -12,7 +11,6 @@ from kube_actors.cluster.addresses.dns import (
     dns_sockets,
     pods_dns,
     probe_cluster_dns,
-    run_cluster_dns,
     shared_socket,
 )
 from kube_actors.cluster.addresses.plan import (
@@ -35,7 +33,6 @@ __all__ = [
     "announce_dns",
     "probe_cluster_dns",
     "claim_block",
-    "claimed_plan",
     "dns_objects",
     "dns_endpoint",
     "dns_sockets",
@@ -43,7 +40,6 @@ __all__ = [
     "real_plan",
     "reclaim_block",
     "run_api_endpoint",
-    "run_cluster_dns",
     "shared_socket",
     "open_pod_network",
 ]

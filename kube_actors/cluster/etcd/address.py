@@ -1,6 +1,5 @@
 """The address of an etcd endpoint, and the rules for who may connect to it."""
 
-from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -8,7 +7,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor.tcp import listen_tcp
+from kube_actors.actor.tcp import is_loopback, listen_tcp
 from kube_actors.cluster.config import InvalidConfig
 
 INSECURE = "--etcd-insecure-admit-every-local-process"
@@ -64,7 +63,7 @@ class EtcdListen:
         good = colon and host and port.isdecimal() and len(port) < 10 and int(port) <= PORT_MAX
         if not good or (separator and scheme not in ("http", "https")):
             raise malformed
-        if scheme != "https" and not _is_loopback(host):
+        if scheme != "https" and not is_loopback(host):
             raise InvalidConfig(
                 f"{option} without TLS is for this machine only: use https://{rest}"
             )
@@ -123,10 +122,3 @@ class EtcdListen:
         """Delete the Unix socket file, if there is one. Call this after closing the listener."""
         if self.path:
             Path(self.path).unlink(missing_ok=True)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host.strip("[]")).is_loopback
-    except ValueError:
-        return host == "localhost"

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from math import inf
 
 from kube_actors.actor import log_event
+from kube_actors.api import has_condition
 from kube_actors.apiserver import Server
 from kube_actors.apiserver.cache import Change, Entry
 from kube_actors.store.messages import MemberStatus
@@ -108,5 +109,4 @@ _READY = {True: ("node-ready", logging.INFO), False: ("node-lost", logging.WARNI
 
 
 def _is_ready(node: Entry) -> bool:
-    conditions = (node.decode().get("status") or {}).get("conditions") or ()
-    return any(each["type"] == "Ready" and each["status"] == "True" for each in conditions)
+    return has_condition(node.decode(), "Ready")

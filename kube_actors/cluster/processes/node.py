@@ -26,7 +26,7 @@ from kube_actors.actor import (
     TcpNetwork,
 )
 from kube_actors.actor.loop import HostClock
-from kube_actors.api import StatusError
+from kube_actors.api import StatusError, has_condition
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import SIMULATED_PLAN, probe_cluster_dns, real_plan
@@ -114,8 +114,7 @@ class NodeProcess:
             node = await self.client.get("nodes", self.options.name)
         except (StatusError, ActorError):
             return False
-        conditions = (node.get("status") or {}).get("conditions") or ()
-        return any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+        return has_condition(node, "Ready")
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator["NodeProcess"]:

@@ -17,6 +17,7 @@ from kube_actors.api import (
     Kind,
     Object,
     StatusError,
+    new_condition,
     parse_quantity,
 )
 from kube_actors.api.manifest import kept_json
@@ -112,13 +113,7 @@ class _Evaluation:
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition in the HPA's status."""
-        condition = {
-            "type": type_,
-            "status": status,
-            "lastTransitionTime": self.round.timestamp,
-            "reason": reason,
-            "message": message,
-        }
+        condition = new_condition(type_, status, reason, message, self.round.timestamp)
         self.status["conditions"] = set_condition(self.status.get("conditions"), condition)
 
     def target(self) -> Kind:

@@ -10,7 +10,7 @@ from math import ceil
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, parse_quantity
+from kube_actors.api import Object, has_condition, parse_quantity
 from kube_actors.controllers.loop import seconds
 from kube_actors.controllers.objects import find_condition
 
@@ -211,10 +211,5 @@ def count_ready(pods: Sequence[Object]) -> int:
     """Count the running pods that are ready; raises NoReading without pods."""
     if not pods:
         raise NoReading(NO_PODS)
-    running = (pod.get("status") or {} for pod in pods)
-    found = [
-        find_condition(status.get("conditions"), "Ready") or {}
-        for status in running
-        if status.get("phase") == "Running"
-    ]
-    return sum(1 for condition in found if condition.get("status") == "True")
+    running = (pod for pod in pods if (pod.get("status") or {}).get("phase") == "Running")
+    return sum(has_condition(pod, "Ready") for pod in running)

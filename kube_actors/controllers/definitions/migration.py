@@ -6,7 +6,7 @@ page; a new leader or a change to the CRD restarts the pass. After a full pass t
 """
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Kind, Object, StatusError
+from kube_actors.api import Kind, Object, StatusError, new_condition
 from kube_actors.controllers.definitions.record import KIND as DEFINITIONS
 from kube_actors.controllers.loop import (
     Controller,
@@ -123,13 +123,13 @@ def _told(migration: Object, round_: Round, state: str, message: str = "") -> tu
     status = migration.get("status") or {}
     conditions = status.get("conditions")
     for each in dict.fromkeys(("Running", state)):
-        condition = {
-            "type": each,
-            "status": str(each == state),
-            "lastTransitionTime": round_.timestamp,
-            "reason": f"StorageVersionMigration{_REASONS[each]}",
-            "message": message if each == state else "",
-        }
+        condition = new_condition(
+            each,
+            str(each == state),
+            f"StorageVersionMigration{_REASONS[each]}",
+            message if each == state else "",
+            round_.timestamp,
+        )
         conditions = set_condition(conditions, condition)
     began = status.get("resourceVersion") or migration["metadata"]["resourceVersion"]
     return write_status(migration, {"resourceVersion": began, "conditions": conditions})

@@ -10,7 +10,7 @@ deleted.
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from kube_actors.api import Kind, Kinds, Object, StatusError
+from kube_actors.api import Kind, Kinds, Object, StatusError, new_condition
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -103,13 +103,7 @@ def _write_status(namespace: Object, reports: list[_Report], round_: Round) -> t
     old = namespace.get("status") or {}
     conditions = list(old.get("conditions") or ())
     for type_, bad, reason, message in reports:
-        condition = {
-            "type": type_,
-            "status": str(bad),
-            "lastTransitionTime": round_.timestamp,
-            "reason": reason,
-            "message": message,
-        }
+        condition = new_condition(type_, str(bad), reason, message, round_.timestamp)
         conditions = set_condition(conditions, condition)
     return write_status(namespace, {**old, "phase": "Terminating", "conditions": conditions})
 

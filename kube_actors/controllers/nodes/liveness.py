@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, shared_condition
+from kube_actors.api import Object, new_condition, shared_condition
 from kube_actors.controllers.config import (
     NODE_MONITOR_GRACE_S,
     NODE_MONITOR_PERIOD_S,
@@ -107,14 +107,14 @@ def silent_conditions(node: NodeRecord, timestamp: str) -> list[Condition]:
         old = find_condition(result, type_)
         if old is None:
             result.append(
-                {
-                    "type": type_,
-                    "status": "Unknown",
-                    "lastHeartbeatTime": node.created,
-                    "lastTransitionTime": timestamp,
-                    "reason": "NodeStatusNeverUpdated",
-                    "message": "Kubelet never posted node status.",
-                }
+                new_condition(
+                    type_,
+                    "Unknown",
+                    "NodeStatusNeverUpdated",
+                    "Kubelet never posted node status.",
+                    timestamp,
+                    lastHeartbeatTime=node.created,
+                )
             )
         elif old.get("status") != "Unknown":
             unknown = {

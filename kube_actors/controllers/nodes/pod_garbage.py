@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import OUT_OF_SERVICE, Object
+from kube_actors.api import OUT_OF_SERVICE, Object, new_condition
 from kube_actors.controllers.config import NODE_QUARANTINE_S, TERMINATED_PODS_MAX
 from kube_actors.controllers.loop import (
     Controller,
@@ -135,13 +135,13 @@ def _remove(pods: Sequence[GarbagePod]) -> tuple[Effect, ...]:
 
 
 def _disruption(round_: Round) -> dict[str, Any]:
-    return {
-        "type": "DisruptionTarget",
-        "status": "True",
-        "lastTransitionTime": round_.timestamp,
-        "reason": "DeletionByPodGC",
-        "message": "PodGC: node no longer exists",
-    }
+    return new_condition(
+        "DisruptionTarget",
+        "True",
+        "DeletionByPodGC",
+        "PodGC: node no longer exists",
+        round_.timestamp,
+    )
 
 
 def _pod_keys(view: View, old: GarbagePod | None, new: GarbagePod | None) -> tuple[str, ...]:

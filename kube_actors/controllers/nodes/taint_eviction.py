@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterable
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, Taint, Toleration, taints_of, tolerations_of
+from kube_actors.api import Object, Taint, Toleration, new_condition, taints_of, tolerations_of
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -120,14 +120,14 @@ def reconcile(state: EvictionState, round_: Round) -> tuple[Effect, ...]:
         return kept
     if due_s > round_.now_s:
         return (*kept, RequeueAfter(due_s - round_.now_s))
-    condition = {
-        "type": "DisruptionTarget",
-        "status": "True",
-        "observedGeneration": pod.generation,
-        "lastTransitionTime": round_.timestamp,
-        "reason": "DeletionByTaintManager",
-        "message": "Taint manager: deleting due to NoExecute taint",
-    }
+    condition = new_condition(
+        "DisruptionTarget",
+        "True",
+        "DeletionByTaintManager",
+        "Taint manager: deleting due to NoExecute taint",
+        round_.timestamp,
+        observedGeneration=pod.generation,
+    )
     return (
         Emit(
             pod.reference,

@@ -10,7 +10,7 @@ from typing import Any
 
 from kube_actors.api import NOT_READY, UNREACHABLE, UNSCHEDULABLE
 from kube_actors.controllers.nodes.liveness import NodeRecord
-from kube_actors.controllers.objects import find_condition
+from kube_actors.controllers.objects import is_true
 
 PRESSURE_TAINTS = {
     "MemoryPressure": "node.kubernetes.io/memory-pressure",
@@ -50,8 +50,7 @@ def wanted_taints(node: NodeRecord, *, evict: bool) -> list[tuple[str, str]]:
         if evict and evicts(node.ready):
             wanted.append((key, "NoExecute"))
     for type_, pressure in PRESSURE_TAINTS.items():
-        found = find_condition(node.conditions, type_)
-        if found is not None and found.get("status") == "True":
+        if is_true(node.conditions, type_):
             wanted.append((pressure, "NoSchedule"))
     if node.unschedulable:
         wanted.append((UNSCHEDULABLE, "NoSchedule"))

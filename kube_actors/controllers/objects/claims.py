@@ -6,21 +6,11 @@ owner in a stale cache would adopt objects, and the garbage collector would dele
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Protocol
+from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import Effect, Look, Patch, Record, Reference, Round, Together
-
-
-class Claimable(Protocol):
-    """A record of an object that can be adopted or released."""
-
-    namespace: str
-    name: str
-    uid: str
-    labels: Mapping[str, str]
-    deleting: bool
 
 
 def claim(

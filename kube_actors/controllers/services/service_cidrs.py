@@ -9,7 +9,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
+from kube_actors.api import Object, new_condition
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -96,13 +96,7 @@ def _finalized(kept: Block, finalizers: list[str]) -> Patch:
 
 
 def _said(kept: Block, round_: Round, status: str, reason: str, text: str) -> tuple[Effect, ...]:
-    condition = {
-        "type": "Ready",
-        "status": status,
-        "lastTransitionTime": round_.timestamp,
-        "reason": reason,
-        "message": text,
-    }
+    condition = new_condition("Ready", status, reason, text, round_.timestamp)
     conditions = set_condition(kept.status.get("conditions"), condition)
     about = Reference("networking.k8s.io/v1", "ServiceCIDR", "", kept.name, kept.uid)
     new = {**kept.status, "conditions": conditions}

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import OUT_OF_SERVICE, Object
+from kube_actors.api import OUT_OF_SERVICE, Object, has_condition
 from kube_actors.api.storage import NetworkDisk, Volume
 from kube_actors.controllers.loop import (
     Controller,
@@ -32,7 +32,7 @@ from kube_actors.controllers.loop import (
     own_key,
     whole,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES, find_condition
+from kube_actors.controllers.objects import FINISHED_PHASES
 from kube_actors.controllers.storage.protection import CLAIM_FIELDS, claims_of
 from kube_actors.controllers.storage.records import volume_record
 
@@ -87,10 +87,9 @@ class _Mount(NamedTuple):
 
 def _host(node: Object) -> Host:
     status, taints = node.get("status") or {}, (node.get("spec") or {}).get("taints") or ()
-    ready = find_condition(status.get("conditions") or (), "Ready") or {}
     return Host(
         *identity(node),
-        ready.get("status") == "True",
+        has_condition(node, "Ready"),
         any(taint["key"] == OUT_OF_SERVICE for taint in taints),
         tuple(status.get("volumesInUse") or ()),
     )

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from attrs import asdict, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, new_condition
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Controller,
@@ -201,14 +201,14 @@ def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _condition(budget: Object, reason: str, message: str, round_: Round) -> Condition:
-    return {
-        "type": "DisruptionAllowed",
-        "status": "True" if reason == "SufficientPods" else "False",
-        "observedGeneration": budget["metadata"].get("generation", 0),
-        "lastTransitionTime": round_.timestamp,
-        "reason": reason,
-        "message": message,
-    }
+    return new_condition(
+        "DisruptionAllowed",
+        "True" if reason == "SufficientPods" else "False",
+        reason,
+        message,
+        round_.timestamp,
+        observedGeneration=budget["metadata"].get("generation", 0),
+    )
 
 
 def _unmanaged(state: BudgetState, owner: Reference) -> tuple[Effect, ...]:

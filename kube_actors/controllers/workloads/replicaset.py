@@ -14,7 +14,7 @@ import orjson
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
+from kube_actors.api import Object, new_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (
@@ -194,13 +194,13 @@ def _conditions(replicaset: ReplicaSetRecord, round_: Round) -> list[dict[str, A
     if find_condition(old, "ReplicaFailure") is not None:
         return list(old or ())
     creating = failure.verb == "create"
-    condition = {
-        "type": "ReplicaFailure",
-        "status": "True",
-        "lastTransitionTime": round_.timestamp,
-        "reason": "FailedCreate" if creating else "FailedDelete",
-        "message": failure.message if creating else f"unable to delete pods: {failure.message}",
-    }
+    condition = new_condition(
+        "ReplicaFailure",
+        "True",
+        "FailedCreate" if creating else "FailedDelete",
+        failure.message if creating else f"unable to delete pods: {failure.message}",
+        round_.timestamp,
+    )
     return set_condition(old, condition)
 
 

@@ -224,7 +224,7 @@ class ConcurrencyService:
                 pass
             found: Ranged = await _retrying(lambda: self._authenticator.ask(peer, Range(own.key)))
         except BaseException:
-            await self._leave(peer, name, own)
+            await self._leave(own)
             raise
         if not found.kvs or found.kvs[0].create_revision != own.create_revision:
             raise GrpcError(Code.UNKNOWN, lost)
@@ -240,7 +240,7 @@ class ConcurrencyService:
             await self._next_event(Watch(found.kvs[0].key, b"", found.revision + 1, no_put=True))
         return bool(found.kvs)
 
-    async def _leave(self, peer: Peer, name: bytes, own: KeyValue) -> None:
+    async def _leave(self, own: KeyValue) -> None:
         # Not on behalf of the client: its token may be what failed. If this fails too, the key
         # goes with its lease. When no member is reachable the server is stopping: do not wait.
         removal = _removal(own.key, own.create_revision)

@@ -1,10 +1,8 @@
 """Finds a plain model by name or in a file."""
 
-import runpy
-from pathlib import Path
 from typing import Final
 
-from kube_actors.consensus import SHIPPED, LabError, Node, describe_error
+from kube_actors.consensus import SHIPPED, LabError, Node, load_from_file
 from kube_actors.lab.models.model import Model
 from kube_actors.lab.models.two_phase_commit import CommitsOnMajority, TwoPhaseCommit
 
@@ -31,12 +29,7 @@ def find_model(source: str | type[Node] | type[Model]) -> str | type[Node] | typ
     if not path:
         known = ", ".join([*SHIPPED, *MODELS])
         raise LabError(f"unknown protocol or model {source!r}; use file.py:Class or {known}")
-    if not Path(path).is_file():
-        raise LabError(f"{path}: no such file")
-    try:
-        loaded = runpy.run_path(path).get(name)
-    except Exception as error:
-        raise LabError(describe_error(error)) from error
+    loaded = load_from_file(path, name)
     if isinstance(loaded, type) and issubclass(loaded, Node | Model):
         return loaded
     raise LabError(f"{path} has no subclass of kube_actors.lab.Node or Model named {name!r}")

@@ -1,9 +1,8 @@
-"""The checks after each step of a run: agreement, and the protocol's invariants."""
+"""The check of agreement after each step of a run."""
 
-from collections.abc import Callable, Hashable, Sequence
-from typing import Any
+from collections.abc import Hashable
 
-from kube_actors.consensus import LabError, Node, Status, describe_error, locate
+from kube_actors.consensus import Status
 from kube_actors.lab.system import check_compacted, show_entry
 
 
@@ -34,20 +33,3 @@ class Agreement:
                     f"where node/{earlier_node} committed {show_entry(earlier_entry)} before"
                 )
         return None
-
-
-def check_invariant(invariant: Callable[[Sequence[Any]], Any], nodes: list[Node]) -> str | None:
-    """Run a user's invariant on the nodes; return None if it holds, or else its description.
-
-    Raises LabError if the function raises or returns anything else.
-    """
-    try:
-        problem = invariant(nodes)
-    except Exception as error:
-        raise LabError(describe_error(error)) from error
-    if problem is None or isinstance(problem, str):
-        return problem
-    raise LabError(
-        f"{locate(invariant)} returned {problem!r}; an invariant returns None if it holds, and "
-        "otherwise a string that describes the violation"
-    )

@@ -29,11 +29,12 @@ from kube_actors.faults import (
 )
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.guards import handler_watchdog
-from kube_actors.lab.seeded.checkers import Agreement, check_invariant
+from kube_actors.lab.seeded.checkers import Agreement
 from kube_actors.lab.seeded.clients import Clients, Operation
 from kube_actors.lab.seeded.overrides import NO_OVERRIDES, apply_overrides, overrides_of
 from kube_actors.lab.seeded.setup import Setup
 from kube_actors.lab.seeded.stalls import describe_stall
+from kube_actors.lab.system import check_invariant
 from kube_actors.simulation.protocol import (
     MEMBERSHIP,
     Disk,

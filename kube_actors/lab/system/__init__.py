@@ -6,7 +6,7 @@ its duration. ``Subject`` names the protocol or model with its settings.
 """
 
 from kube_actors.lab.system.logs import check_compacted, first_conflict, show_entry
-from kube_actors.lab.system.observer import Observer, check_invariants
+from kube_actors.lab.system.observer import Observer, check_invariant, check_invariants
 from kube_actors.lab.system.process import Driver, Input, Output, Process, request_of
 from kube_actors.lab.system.raft import RaftTimers
 from kube_actors.lab.system.subject import Subject, find_mutant, with_mutant
@@ -22,6 +22,7 @@ __all__ = [
     "Subject",
     "attributes",
     "check_compacted",
+    "check_invariant",
     "check_invariants",
     "first_conflict",
     "freeze",

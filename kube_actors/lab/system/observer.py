@@ -131,17 +131,23 @@ def check_invariants(
         LabError: An invariant raised an exception, or returned something other than a string.
     """
     for invariant in invariants:
-        try:
-            problem = invariant(state)
-        except Exception as error:
-            raise LabError(describe_error(error)) from error
-        if problem is None:
-            continue
-        if not isinstance(problem, str):
-            raise LabError(
-                f"{locate(invariant)} returned {problem!r}; an invariant returns None if it "
-                "holds, and otherwise a string that describes the violation"
-            )
-        if problem:
+        if problem := check_invariant(invariant, state):
             return Violation(invariant.__name__, problem)
     return None
+
+
+def check_invariant(invariant: Callable[[Any], Any], state: Any) -> str | None:
+    """Run a user's invariant on a state; return None if it holds, or else its description.
+
+    Raises LabError if the function raises or returns anything else.
+    """
+    try:
+        problem = invariant(state)
+    except Exception as error:
+        raise LabError(describe_error(error)) from error
+    if problem is None or isinstance(problem, str):
+        return problem
+    raise LabError(
+        f"{locate(invariant)} returned {problem!r}; an invariant returns None if it holds, and "
+        "otherwise a string that describes the violation"
+    )

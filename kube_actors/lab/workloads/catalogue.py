@@ -1,11 +1,9 @@
 """Finds a workload by name or in a file."""
 
-import runpy
-from pathlib import Path
 from typing import Final
 
 from kube_actors.checkers.consistency import LEVELS
-from kube_actors.consensus import LabError, Node, describe_error
+from kube_actors.consensus import LabError, Node, load_from_file
 from kube_actors.lab.workloads.convergent import (
     BroadcastWorkload,
     GCounterWorkload,
@@ -54,12 +52,7 @@ def _load(source: str) -> object:
     path, _, name = source.rpartition(":")
     if not path:
         raise LabError(f"unknown workload {source!r}; use file.py:Class or {', '.join(WORKLOADS)}")
-    if not Path(path).is_file():
-        raise LabError(f"{path}: no such file")
-    try:
-        return runpy.run_path(path).get(name)
-    except Exception as error:
-        raise LabError(describe_error(error)) from error
+    return load_from_file(path, name)
 
 
 def workload_of(node: type[Node], chosen: object = None) -> type[Workload]:

@@ -24,7 +24,6 @@ class ProbeSpec:
     timeout_s: float
     success_threshold: int
     failure_threshold: int
-    grace_s: float | None
 
 
 @frozen
@@ -61,7 +60,6 @@ def probe_of(container: dict[str, Any], kind: ProbeKind) -> ProbeSpec | None:
         timeout_s=float(probe.get("timeoutSeconds") or 1),
         success_threshold=int(probe.get("successThreshold") or 1),
         failure_threshold=int(probe.get("failureThreshold") or 3),
-        grace_s=probe.get("terminationGracePeriodSeconds"),
     )
 
 

@@ -107,13 +107,7 @@ def search_scenarios(
             keeps_started=True,
         )
         campaign = _Campaign(baseline, limits, clock, deadline_s, progress)
-        if points and len(selected) > 1:
-            raise InvalidTest(f"inject needs one scenario, but {len(selected)} are selected")
-        if points:
-            campaign.replay(selected[0], points)
-        else:
-            with campaign.checkpoints:
-                campaign.run(selected, with_faults)
+        campaign.start(selected, points, with_faults)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
@@ -188,6 +182,21 @@ class _Campaign:
         self._passed: Counter[str] = Counter()
         self._skipped: dict[str, list[str]] = defaultdict(list)
         self._notes = list(self._verdict.notes)
+
+    def start(
+        self,
+        selected: Sequence[Scenario],
+        points: Sequence[str | InjectionPoint],
+        with_faults: bool,
+    ) -> None:
+        """Replay the given injection points, or search the scenarios if there are none."""
+        if points and len(selected) > 1:
+            raise InvalidTest(f"inject needs one scenario, but {len(selected)} are selected")
+        if points:
+            self.replay(selected[0], points)
+        else:
+            with self.checkpoints:
+                self.run(selected, with_faults)
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""

@@ -7,7 +7,7 @@ it immediately.
 It tracks volumes and disruption budgets too.
 """
 
-from kube_actors.scheduler.cache.budgets import Budget, project_budget
+from kube_actors.scheduler.cache.budgets import project_budget
 from kube_actors.scheduler.cache.domains import Span, Tally
 from kube_actors.scheduler.cache.equivalence import FilterFailure, NodeResult, NodeResults
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState, project_node
@@ -20,15 +20,13 @@ from kube_actors.scheduler.cache.storage import (
     project_driver,
     project_limits,
 )
-from kube_actors.scheduler.cache.topology_counts import Carried, CountQuery
+from kube_actors.scheduler.cache.topology_counts import CountQuery
 
 __all__ = [
     "project_service",
     "NodeResult",
     "NodeResults",
-    "Budget",
     "Capacity",
-    "Carried",
     "FilterFailure",
     "NodeInfo",
     "NodeState",

@@ -13,20 +13,17 @@ from kube_actors.scheduler.pods.affinity import (
     SpreadConstraint,
 )
 from kube_actors.scheduler.pods.pod import PodInfo, project_pod
-from kube_actors.scheduler.pods.quantities import Amounts, amounts
+from kube_actors.scheduler.pods.quantities import amounts
 from kube_actors.scheduler.pods.requirements import NodeRequirements
-from kube_actors.scheduler.pods.volumes import NO_VOLUMES, Disk, PodVolumes
+from kube_actors.scheduler.pods.volumes import NO_VOLUMES
 
 __all__ = [
-    "Amounts",
     "InterPodConstraints",
-    "Disk",
     "NO_VOLUMES",
     "Namespaces",
     "NodeRequirements",
     "PodInfo",
     "PodTerm",
-    "PodVolumes",
     "Scope",
     "SpreadConstraint",
     "amounts",

@@ -3,7 +3,6 @@
 Types are preserved, and decoding runs none of the users' code.
 """
 
-from kube_actors.serialization.values.codec import BadValue, FieldMigration, ValueCodec, field_names
-from kube_actors.serialization.values.scalars import SCALARS
+from kube_actors.serialization.values.codec import BadValue, ValueCodec, field_names
 
-__all__ = ["SCALARS", "BadValue", "FieldMigration", "ValueCodec", "field_names"]
+__all__ = ["BadValue", "ValueCodec", "field_names"]

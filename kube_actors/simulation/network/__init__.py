@@ -9,7 +9,6 @@ from kube_actors.simulation.network.datagram import DatagramSocket
 from kube_actors.simulation.network.endpoints import (
     ANY_PORT,
     ERROR,
-    HANG_UP,
     READABLE,
     WRITABLE,
     Cancellable,
@@ -42,7 +41,6 @@ __all__ = [
     "Endpoint",
     "ERROR",
     "Fabric",
-    "HANG_UP",
     "Host",
     "Interface",
     "is_loopback",

@@ -6,12 +6,10 @@ randomness and sockets come from the simulation, so one seed gives one run.
 
 from kube_actors.simulation.processes.channel import Unsupported
 from kube_actors.simulation.processes.launcher import Invocation, find_interpreter, parse_invocation
-from kube_actors.simulation.processes.process import Exit, GuestFiles, GuestProcess, Hooks
+from kube_actors.simulation.processes.process import GuestProcess, Hooks
 from kube_actors.simulation.processes.socket_table import call_socket, open_socket, socket_state
 
 __all__ = [
-    "Exit",
-    "GuestFiles",
     "GuestProcess",
     "Hooks",
     "Invocation",

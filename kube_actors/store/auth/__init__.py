@@ -10,11 +10,10 @@ from kube_actors.store.auth.authorization import Authorizer, check_command
 from kube_actors.store.auth.passwords import SALT_BYTES, UNUSABLE, hash_password, password_matches
 from kube_actors.store.auth.queries import AuthQuery, respond_to_query
 from kube_actors.store.auth.ranges import PermittedRanges
-from kube_actors.store.auth.tokens import TTL_S, Tokens
+from kube_actors.store.auth.tokens import Tokens
 
 __all__ = [
     "SALT_BYTES",
-    "TTL_S",
     "UNUSABLE",
     "Accounts",
     "AuthQuery",

@@ -106,11 +106,6 @@ class Roster:
         """Check whether this ID belonged to a member that has been removed."""
         return 0 < member <= self.highest and member not in self
 
-    def address(self, member: int) -> str:
-        """Return a member's registered address; empty if it has none."""
-        info = self._infos.get(member)
-        return info.address if info is not None else ""
-
     def info(self, member: int) -> MemberInfo:
         """Return a member's metadata. Raises MemberNotFound."""
         if member not in self:

@@ -11,7 +11,6 @@ from kube_actors.api.manifest import (
     decode_yaml,
     dump_yaml,
     parse_manifest,
-    parse_yaml,
 )
 from tests.property_examples import examples
 
@@ -163,7 +162,7 @@ items:
   items:
   - metadata: {name: c}
 """
-    found = [(each["kind"], each["metadata"]["name"]) for each in parse_yaml(text)]
+    found = [(each["kind"], each["metadata"]["name"]) for each in parse_manifest(text)]
     assert found == [("ConfigMap", "a"), ("Secret", "b"), ("Pod", "c")]
 
 
@@ -185,7 +184,7 @@ def test_json_is_a_manifest_too() -> None:
 )
 def test_what_is_no_object_is_refused(text: str, message: str) -> None:
     with pytest.raises(MalformedManifest, match=message):
-        parse_yaml(text)
+        parse_manifest(text)
 
 
 _VALUES = st.recursive(

@@ -9,7 +9,8 @@ import pytest
 from wsproto import events
 from wsproto.connection import Connection, ConnectionType
 
-from kube_actors.apiserver.endpoints.tunnel import PARTING_S, Message, tunnel
+from kube_actors.apiserver.asgi_types import Message
+from kube_actors.apiserver.endpoints.tunnel import PARTING_S, tunnel
 from kube_actors.apiserver.request import Relayed
 
 pytestmark = pytest.mark.anyio

@@ -138,7 +138,6 @@ async def test_a_hook_that_is_slow_fails_or_says_too_much_is_told_as_client_go_d
         async def said(value: int, timeout_s: float = 5.0) -> str:
             with pytest.raises(WebhookFailed) as caught:
                 await c.post(hook, b"%d" % value, timeout_s=timeout_s)
-            assert caught.value.timed_out is (value == 0)
             return str(caught.value)
 
         place = f'Post "https://127.0.0.1:{site.port}/": '

@@ -11,12 +11,11 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.api.cel.program.inline_budget import InlineBudgetExceeded, run_within_budget
 
 if TYPE_CHECKING:
-    from kube_actors.api.cel.program.environment import CALL_COST_MAX, Environment, Outcome, Program
+    from kube_actors.api.cel.program.environment import Environment, Outcome, Program
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
-    "CALL_COST_MAX",
     "Environment",
     "InlineBudgetExceeded",
     "Outcome",

@@ -1,6 +1,6 @@
 """Validation of objects against their schema's CEL rules, with ratcheting."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from attrs import define, field
@@ -225,6 +225,3 @@ class _Walk:
             return ""
         text = outcome.value.strip()
         return "" if "\n" in text or len(text.encode()) > _MESSAGE_BYTES_MAX else text
-
-
-__all__: Sequence[str] = ["Findings", "Validations"]

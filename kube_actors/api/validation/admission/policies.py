@@ -21,7 +21,7 @@ from kube_actors.api.cel.admission import (
 )
 from kube_actors.api.validation.admission.requests import conditions, request_rule
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import required
+from kube_actors.api.validation.numbers import named, required, unseen
 
 _ANNOTATIONS_MAX = 20
 _VALUE_BYTES_MAX = 5 * 1024
@@ -51,9 +51,7 @@ def validating_policy(obj: Tree) -> Causes:
     for index, each in enumerate(annotations):
         here, key = f"spec.auditAnnotations[{index}]", each.get("key") or ""
         yield from _annotation(each, obj["metadata"].get("name", ""), environment, here)
-        if key in seen:
-            yield Cause.duplicate(f"{here}.key", key)
-        seen.add(key)
+        yield from unseen(key, f"{here}.key", seen)
 
 
 def mutating_policy(obj: Tree) -> Causes:
@@ -148,8 +146,7 @@ def _annotation(annotation: Tree, policy: str, environment: Environment, here: s
     if not policy:
         yield Cause.invalid(f"{here}.key", key, "requires metadata.name be non-empty")
     else:
-        for fault in names.qualified_name(f"{policy}/{key}"):
-            yield Cause.invalid(f"{here}.key", f"{policy}/{key}", fault)
+        yield from named(f"{policy}/{key}", f"{here}.key", names.qualified_name)
     path = f"{here}.valueExpression"
     if len(text.strip()) > _VALUE_BYTES_MAX:
         yield Cause.required(path, f"must not exceed {_VALUE_BYTES_MAX} bytes in length")
@@ -195,11 +192,8 @@ def _resources(resources: Tree, here: str) -> Causes:
 def _rule(rule: Tree, here: str) -> Causes:
     seen: set[str] = set()
     for index, name in enumerate(rule.get("resourceNames") or ()):
-        for fault in names.path_segment(name):
-            yield Cause.invalid(f"{here}.resourceNames[{index}]", name, fault)
-        if name in seen:
-            yield Cause.duplicate(f"{here}.resourceNames[{index}]", name)
-        seen.add(name)
+        yield from named(name, f"{here}.resourceNames[{index}]", names.path_segment)
+        yield from unseen(name, f"{here}.resourceNames[{index}]", seen)
     yield from request_rule(rule, here)
 
 

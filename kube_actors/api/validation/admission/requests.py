@@ -6,6 +6,7 @@ from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import BOOL, Environment
 from kube_actors.api.cel.admission import Expression
+from kube_actors.api.validation.numbers import named, unseen
 
 _ANY = "*"
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
@@ -28,11 +29,8 @@ def conditions(found: Sequence[Tree], environment: Environment, path: str) -> Ca
         if not name:
             yield Cause.required(f"{here}.name")
             continue
-        for fault in names.qualified_name(name):
-            yield Cause.invalid(f"{here}.name", name, fault)
-        if name in seen:
-            yield Cause.duplicate(f"{here}.name", name)
-        seen.add(name)
+        yield from named(name, f"{here}.name", names.qualified_name)
+        yield from unseen(name, f"{here}.name", seen)
 
 
 def request_rule(rule: Tree, here: str) -> Causes:

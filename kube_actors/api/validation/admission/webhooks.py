@@ -3,16 +3,14 @@
 Source: ``pkg/apis/admissionregistration/validation`` of Kubernetes.
 """
 
-from collections.abc import Sequence
-
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel.admission import WEBHOOK
 from kube_actors.api.validation.admission.requests import conditions, request_rule
-from kube_actors.api.validation.client_configs import client_config
+from kube_actors.api.validation.client_configs import REVIEWS, client_config, review_versions
 from kube_actors.api.validation.metadata import label_selector
 
-_VERSIONS = ("v1", "v1beta1")
+_NO_VERSIONS = f"must specify one of {', '.join(REVIEWS)}"
 _QUIET = ("None", "NoneOnDryRun")
 _ONE_OF = {
     "failurePolicy": ("Fail", "Ignore"),
@@ -27,7 +25,8 @@ def webhook_configuration(obj: Tree) -> Causes:
     for index, hook in enumerate(obj.get("webhooks") or ()):
         here, name = f"webhooks[{index}]", hook.get("name") or ""
         yield from _webhook(hook, here)
-        yield from _versions(hook.get("admissionReviewVersions") or [], here)
+        versions = hook.get("admissionReviewVersions") or []
+        yield from review_versions(versions, f"{here}.admissionReviewVersions", _NO_VERSIONS)
         if name and name in seen:
             yield Cause.duplicate(f"{here}.name", name)
         seen.add(name)
@@ -69,18 +68,3 @@ def _chosen(hook: Tree, here: str, *keys: str) -> Causes:
     for key in keys:
         if key in hook and hook[key] not in _ONE_OF[key]:
             yield Cause.not_supported(f"{here}.{key}", hook[key], _ONE_OF[key])
-
-
-def _versions(versions: Sequence[str], here: str) -> Causes:
-    path, known = f"{here}.admissionReviewVersions", ", ".join(_VERSIONS)
-    if not versions:
-        yield Cause.required(path, f"must specify one of {known}")
-        return
-    for index, version in enumerate(versions):
-        if version in versions[:index]:
-            yield Cause.invalid(f"{path}[{index}]", version, "duplicate version")
-            continue
-        for fault in names.dns1035_label(version):
-            yield Cause.invalid(f"{path}[{index}]", version, fault)
-    if not set(versions) & set(_VERSIONS):
-        yield Cause.invalid(path, list(versions), f"must include at least one of {known}")

@@ -5,7 +5,7 @@ from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.validation.batch.policies import failure_policy, success_policy
 from kube_actors.api.validation.metadata import label_selector, selects
-from kube_actors.api.validation.numbers import none_negative, one_of, unchanged
+from kube_actors.api.validation.numbers import named, none_negative, one_of, unchanged
 from kube_actors.api.validation.pods import template
 from kube_actors.api.validation.workloads import UNMATCHED, template_labels
 
@@ -134,8 +134,7 @@ def _managed_by(name: str, path: str) -> Causes:
         detail = 'must be a domain-prefixed path (such as "acme.io/foo")'
         yield Cause.invalid(path, name, detail)
     else:
-        for fault in names.dns1123_subdomain(host):
-            yield Cause.invalid(path, host, fault)
+        yield from named(host, path, names.dns1123_subdomain)
     if len(name) > _MANAGED_BY_MAX:
         yield Cause.too_long(path, _MANAGED_BY_MAX)
 

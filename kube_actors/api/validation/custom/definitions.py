@@ -4,16 +4,13 @@ Errors in parts that all versions share (schema, subresources, columns, selectab
 reported once, at the legacy top-level path such as ``spec.validation``.
 """
 
-from typing import Any
-
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.definitions import approval, is_protected, is_true
-from kube_actors.api.validation.client_configs import client_config
+from kube_actors.api.validation.client_configs import client_config, review_versions
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
 from kube_actors.api.validation.numbers import one_of, unchanged
 
-_REVIEWS = ("v1", "v1beta1")
 _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"
 
 
@@ -161,21 +158,7 @@ def _conversion(conversion: Tree, established: bool) -> Causes:
     else:
         place = f"{path}.webhookClientConfig"
         yield from client_config(config, place, checked_bundle=established)
-    yield from _reviews(reviews, f"{path}.conversionReviewVersions")
-
-
-def _reviews(versions: list[Any], path: str) -> Causes:
-    if not versions:
-        yield Cause.required(path)
-        return
-    for index, version in enumerate(versions):
-        if version in versions[:index]:
-            yield Cause.invalid(f"{path}[{index}]", version, "duplicate version")
-            continue
-        for fault in names.dns1035_label(version):
-            yield Cause.invalid(f"{path}[{index}]", version, fault)
-    if not any(version in _REVIEWS for version in versions):
-        yield Cause.invalid(path, versions, f"must include at least one of {', '.join(_REVIEWS)}")
+    yield from review_versions(reviews, f"{path}.conversionReviewVersions")
 
 
 def _status(obj: Tree) -> Causes:

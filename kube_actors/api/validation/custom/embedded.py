@@ -6,6 +6,7 @@ from typing import Any
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.kinds import Kind
+from kube_actors.api.validation.custom.values import child_path
 from kube_actors.api.validation.metadata import metadata_on_create
 
 Schema = Mapping[str, Any]
@@ -21,7 +22,7 @@ def embedded_objects(schema: Schema, value: Any, path: str = "") -> Causes:
         properties, extra = schema.get("properties") or {}, schema.get("additionalProperties")
         for key, child in value.items():
             if key in properties:
-                yield from embedded_objects(properties[key], child, _child(path, key))
+                yield from embedded_objects(properties[key], child, child_path(path, key))
             elif isinstance(extra, dict):
                 yield from embedded_objects(extra, child, f"{path}[{key}]")
     elif isinstance(value, list) and isinstance(schema.get("items"), dict):
@@ -29,29 +30,25 @@ def embedded_objects(schema: Schema, value: Any, path: str = "") -> Causes:
             yield from embedded_objects(schema["items"], child, f"{path}[{index}]")
 
 
-def _child(path: str, key: str) -> str:
-    return f"{path}.{key}" if path else key
-
-
 def _embedded(value: dict[str, Any], path: str) -> Causes:
     for key in ("apiVersion", "kind"):
         if key not in value:
-            yield Cause.required(_child(path, key))
+            yield Cause.required(child_path(path, key))
         elif not isinstance(value[key], str):
-            yield Cause.invalid(_child(path, key), value[key], "must be a string")
+            yield Cause.invalid(child_path(path, key), value[key], "must be a string")
         elif not value[key]:
-            yield Cause.invalid(_child(path, key), "", "must not be empty")
+            yield Cause.invalid(child_path(path, key), "", "must not be empty")
     version, kind = value.get("apiVersion"), value.get("kind")
     if isinstance(version, str) and version.count("/") > 1:
         detail = f"unexpected GroupVersion string: {version}"
-        yield Cause.invalid(_child(path, "apiVersion"), version, detail)
+        yield Cause.invalid(child_path(path, "apiVersion"), version, detail)
     if isinstance(kind, str) and kind and (faults := names.dns1035_label(kind.lower())):
         detail = f"may have mixed case, but should otherwise match: {','.join(faults)}"
-        yield Cause.invalid(_child(path, "kind"), kind, detail)
+        yield Cause.invalid(child_path(path, "kind"), kind, detail)
     metadata = value.get("metadata")
     if isinstance(metadata, dict):
         given = {"name": "fakename", **{key: each for key, each in metadata.items() if each}}
-        place = _child(path, "metadata")
+        place = child_path(path, "metadata")
         namespaced = bool(given.get("namespace"))
         for cause in metadata_on_create(_ANY if namespaced else _CLUSTER, given):
             at = place + cause.field.removeprefix("metadata")

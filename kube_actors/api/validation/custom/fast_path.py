@@ -14,7 +14,6 @@ from kube_actors.api.validation.custom.formats import INT64, has_format, in_rang
 
 Schema = Mapping[str, Any]
 Fits = Callable[[Any], bool]
-_TYPES: dict[str, type] = {"string": str, "boolean": bool, "array": list, "object": dict}
 _BOUNDS = ("minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf")
 _OTHERS = ("anyOf", "oneOf", "allOf", "not", "x-kubernetes-embedded-resource", "uniqueItems")
 

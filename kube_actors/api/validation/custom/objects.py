@@ -5,7 +5,7 @@ from typing import Any
 
 from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.cel import Validations
-from kube_actors.api.kinds import Kind, Object, ScalePaths
+from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.validation.custom.embedded import embedded_objects
 from kube_actors.api.validation.custom.fast_path import obviously_valid
 from kube_actors.api.validation.custom.lists import unique_lists
@@ -127,6 +127,3 @@ def at_path(obj: Any, path: tuple[str, ...]) -> Any:
     for name in path:
         obj = obj.get(name) if isinstance(obj, dict) else None
     return obj
-
-
-__all__ = ["ScalePaths", "at_path", "custom_on_create", "custom_on_update"]

@@ -73,7 +73,8 @@ def _format(schema: Schema) -> str:
     return found if found and known_format(type_, found) else ""
 
 
-def _child(path: str, key: str) -> str:
+def child_path(path: str, key: str) -> str:
+    """Return the path of a field of the object at ``path``."""
     return f"{path}.{key}" if path else key
 
 
@@ -82,7 +83,7 @@ class _Checker:
         self._prefix = prefix
 
     def _at(self, path: str) -> str:
-        return _child(self._prefix, path) if path else self._prefix or _NO_PLACE
+        return child_path(self._prefix, path) if path else self._prefix or _NO_PLACE
 
     def value(self, schema: Schema, value: Any, path: str, old: Any) -> Result:
         """Validate one value and everything nested in it."""
@@ -222,10 +223,10 @@ class _Checker:
                 chosen = extra
             else:
                 continue
-            result.merge(self.value(chosen, child, _child(path, key), before.get(key, NOTHING)))
+            result.merge(self.value(chosen, child, child_path(path, key), before.get(key, NOTHING)))
         for key in schema.get("required") or ():
             if key not in value:
-                result.add(Cause.required(self._at(_child(path, key))))
+                result.add(Cause.required(self._at(child_path(path, key))))
 
     def _combined(self, schema: Schema, value: Any, path: str, old: Any, result: Result) -> None:
         if schema.get("anyOf"):

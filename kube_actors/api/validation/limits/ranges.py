@@ -10,6 +10,7 @@ from kube_actors.api.validation.limits.resource_names import (
     container_name,
     may_overcommit,
 )
+from kube_actors.api.validation.numbers import unseen
 
 _TYPES = ("Container", "Pod", "PersistentVolumeClaim")
 _SIDES = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
@@ -37,9 +38,7 @@ def limit_range(obj: Tree) -> Causes:
     for index, limit in enumerate((obj.get("spec") or {}).get("limits") or ()):
         here, kind = f"spec.limits[{index}]", limit.get("type", "")
         yield from _type(kind, f"{here}.type")
-        if kind in seen:
-            yield Cause.duplicate(f"{here}.type", kind)
-        seen.add(kind)
+        yield from unseen(kind, f"{here}.type", seen)
         yield from _item(limit, kind, here)
 
 

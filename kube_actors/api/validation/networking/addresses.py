@@ -2,12 +2,7 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import required, unchanged
-
-
-def _spec(obj: Tree) -> Tree:
-    found: Tree = obj.get("spec") or {}
-    return found
+from kube_actors.api.validation.numbers import named, required, spec_of, unchanged
 
 
 def ip_address(obj: Tree) -> Causes:
@@ -15,7 +10,7 @@ def ip_address(obj: Tree) -> Causes:
 
     Its name is validated with the rest of its metadata.
     """
-    parent = _spec(obj).get("parentRef")
+    parent = spec_of(obj).get("parentRef")
     if not parent:
         yield Cause.required("spec.parentRef")
         return
@@ -24,22 +19,21 @@ def ip_address(obj: Tree) -> Causes:
 
 def ip_address_update(new: Tree, old: Tree) -> Causes:
     """Validate an IPAddress update (``ValidateIPAddressUpdate``): ``parentRef`` is immutable."""
-    parents = (_spec(new).get("parentRef"), _spec(old).get("parentRef"))
+    parents = (spec_of(new).get("parentRef"), spec_of(old).get("parentRef"))
     yield from unchanged(*parents, "spec.parentRef")
 
 
 def service_cidr(obj: Tree) -> Causes:
     """Validate a ServiceCIDR (``ValidateServiceCIDR``): it needs one or two valid CIDRs."""
-    blocks = _spec(obj).get("cidrs") or []
+    blocks = spec_of(obj).get("cidrs") or []
     if not blocks:
         yield Cause.required("spec.cidrs", "at least one CIDR required")
     if len(blocks) > 2:
         yield Cause.invalid("spec.cidrs", blocks, "may only hold up to 2 values")
     for index, block in enumerate(blocks):
-        for fault in names.cidr(block):
-            yield Cause.invalid(f"spec.cidrs[{index}]", block, fault)
+        yield from named(block, f"spec.cidrs[{index}]", names.cidr)
 
 
 def service_cidr_update(new: Tree, old: Tree) -> Causes:
     """Reject a change to a ServiceCIDR's ``cidrs``, since addresses were allocated from them."""
-    yield from unchanged(_spec(new).get("cidrs"), _spec(old).get("cidrs"), "spec.cidrs")
+    yield from unchanged(spec_of(new).get("cidrs"), spec_of(old).get("cidrs"), "spec.cidrs")

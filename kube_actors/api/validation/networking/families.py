@@ -8,7 +8,7 @@ reported alone, before the rest of the Service is validated.
 from kube_actors.api import names
 from kube_actors.api.addresses import ip_family
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import one_of
+from kube_actors.api.validation.numbers import named, one_of
 
 FAMILIES = ("IPv4", "IPv6")
 _POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
@@ -67,8 +67,7 @@ def _addresses(addresses: list[str]) -> Causes:
                 detail = "'None' must be the first and only value"
                 yield Cause.invalid("spec.clusterIPs", addresses, detail)
             continue
-        for fault in names.ip_address(address):
-            yield Cause.invalid(f"spec.clusterIPs[{index}]", address, fault)
+        yield from named(address, f"spec.clusterIPs[{index}]", names.ip_address)
 
 
 def _contradictions(spec: Tree) -> Causes:

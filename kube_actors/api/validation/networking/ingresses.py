@@ -40,8 +40,7 @@ def new_ingress(obj: Tree) -> Causes:
 
 def _host(host: str, path: str) -> Causes:
     rule = names.wildcard_subdomain if "*" in host else names.dns1123_subdomain
-    for fault in rule(host):
-        yield Cause.invalid(path, host, fault)
+    yield from named(host, path, rule)
 
 
 def _rule(rule: Tree, path: str) -> Causes:
@@ -121,13 +120,11 @@ def _backend_service(service: Tree, path: str) -> Causes:
     if not name:
         yield Cause.required(f"{path}.service.name")
     else:
-        for fault in names.dns1035_label(name):
-            yield Cause.invalid(f"{path}.service.name", name, fault)
+        yield from named(name, f"{path}.service.name", names.dns1035_label)
     if chosen.get("name") and chosen.get("number"):
         yield Cause.invalid(path, "", "cannot set both port name & port number")
     elif chosen.get("name"):
-        for fault in names.port_name(chosen["name"]):
-            yield Cause.invalid(f"{path}.service.port.name", chosen["name"], fault)
+        yield from named(chosen["name"], f"{path}.service.port.name", names.port_name)
     elif chosen.get("number"):
         yield from port(chosen["number"], f"{path}.service.port.number")
     else:
@@ -146,8 +143,7 @@ def ingress_class(obj: Tree) -> Causes:
     if not slash or not rest:
         detail = 'must be a domain-prefixed path (such as "acme.io/foo")'
         yield Cause.invalid("spec.controller", controller, detail)
-    for fault in names.dns1123_subdomain(domain):
-        yield Cause.invalid("spec.controller", domain, fault)
+    yield from named(domain, "spec.controller", names.dns1123_subdomain)
 
 
 def ingress_class_update(new: Tree, old: Tree) -> Causes:

@@ -16,6 +16,7 @@ from kube_actors.api.validation.numbers import (
     port,
     port_or_name,
     unchanged,
+    unseen,
 )
 from kube_actors.api.validation.pods import PROTOCOLS
 
@@ -45,8 +46,7 @@ def service(obj: Tree) -> Causes:
         yield from labels(spec["selector"], "spec.selector")
     yield from _affinity(spec)
     for index, address in enumerate(spec.get("externalIPs") or ()):
-        for fault in _special_ip(address):
-            yield Cause.invalid(f"spec.externalIPs[{index}]", address, fault)
+        yield from named(address, f"spec.externalIPs[{index}]", _special_ip)
     yield from one_of(spec, "type", "spec", _TYPES, required=True)
     yield from _repeated_ports(ports, kind)
     yield from _load_balancer(spec, obj["metadata"].get("annotations") or {})
@@ -140,8 +140,7 @@ def _load_balancer(spec: Tree, notes: Tree) -> Causes:
     if (ranges or _SOURCE_RANGES in notes) and not balances:
         yield Cause.forbidden(path, only)
     for here, given in ranges:
-        for fault in names.cidr(given.strip()):
-            yield Cause.invalid(here, given.strip(), fault)
+        yield from named(given.strip(), here, names.cidr)
     if spec.get("allocateLoadBalancerNodePorts") is not None and not balances:
         yield Cause.forbidden("spec.allocateLoadBalancerNodePorts", only)
     kind = spec.get("loadBalancerClass")
@@ -273,9 +272,7 @@ def endpoint_slice(obj: Tree) -> Causes:
         name, here = each.get("name") or "", f"ports[{index}]"
         for fault in names.dns1123_label(name) if name else ():
             yield Cause.invalid(f"{here}.name", name, fault)
-        if name in seen:
-            yield Cause.duplicate(f"{here}.name", name)
-        seen.add(name)
+        yield from unseen(name, f"{here}.name", seen)
         yield from one_of(each, "protocol", here, PROTOCOLS)
         yield from _app_protocol(each, here)
 
@@ -291,8 +288,7 @@ def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
         is_address = kind in ("IPv4", "IPv6") and not names.ip_address(address)
         if is_address and ip_family(address) != kind:
             yield Cause.invalid(f"{path}.addresses", address, f"must be an {kind} address")
-        for fault in rule(address):
-            yield Cause.invalid(f"{path}.addresses[{index}]", address, fault)
+        yield from named(address, f"{path}.addresses[{index}]", rule)
     yield from _place(endpoint, path)
     hints = endpoint.get("hints") or {}
     for key, rule in (("forZones", names.label_value), ("forNodes", names.dns1123_subdomain)):

@@ -7,6 +7,7 @@ from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.numbers import (
     at_most,
     each_at,
+    named,
     none_negative,
     one_of,
     port,
@@ -37,8 +38,7 @@ def container(tree: Tree, path: str, spec: Tree, volumes: Volumes) -> Causes:
     if not name:
         yield Cause.required(f"{path}.name")
     else:
-        for fault in names.dns1123_label(name):
-            yield Cause.invalid(f"{path}.name", name, fault)
+        yield from named(name, f"{path}.name", names.dns1123_label)
     yield from _image(tree.get("image"), f"{path}.image")
     yield from one_of(tree, "imagePullPolicy", path, PULL_POLICIES, required=True)
     yield from one_of(tree, "terminationMessagePolicy", path, _MESSAGE_POLICIES, required=True)
@@ -139,8 +139,7 @@ def _environment(variables: list[Tree], path: str, volumes: Volumes) -> Causes:
         if not name:
             yield Cause.required(f"{here}.name")
         else:
-            for fault in names.environment_name(name):
-                yield Cause.invalid(f"{here}.name", name, fault)
+            yield from named(name, f"{here}.name", names.environment_name)
         if "valueFrom" in each:
             has_value = bool(each.get("value"))
             source = each["valueFrom"]
@@ -191,5 +190,4 @@ def _http_get(action: Tree, path: str) -> Causes:
     yield from one_of(action, "scheme", path, ("HTTP", "HTTPS"))
     for header in action.get("httpHeaders") or ():
         name = header.get("name", "")
-        for fault in names.http_header(name):
-            yield Cause.invalid(f"{path}.httpHeaders", name, fault)
+        yield from named(name, f"{path}.httpHeaders", names.http_header)

@@ -21,8 +21,7 @@ def name_service(spec: Tree, path: str) -> Causes:
         detail = f"must not have more than {_SERVERS_MAX} nameservers"
         yield Cause.invalid(f"{path}.nameservers", servers, detail)
     for index, address in enumerate(servers):
-        for fault in names.ip_address(address):
-            yield Cause.invalid(f"{path}.nameservers[{index}]", address, fault)
+        yield from named(address, f"{path}.nameservers[{index}]", names.ip_address)
     searches = (config or {}).get("searches") or []
     if len(searches) > _SEARCHES_MAX:
         detail = f"must not have more than {_SEARCHES_MAX} search paths"
@@ -48,11 +47,9 @@ def name_service(spec: Tree, path: str) -> Causes:
 
 def host_alias(alias: Tree, path: str) -> Causes:
     """Validate the IP and hostnames of one host alias (``ValidateHostAliases``)."""
-    for fault in names.ip_address(alias.get("ip", "")):
-        yield Cause.invalid(f"{path}.ip", alias.get("ip", ""), fault)
+    yield from named(alias.get("ip", ""), f"{path}.ip", names.ip_address)
     for index, name in enumerate(alias.get("hostnames") or ()):
-        for fault in names.dns1123_subdomain(name):
-            yield Cause.invalid(f"{path}.hostnames[{index}]", name, fault)
+        yield from named(name, f"{path}.hostnames[{index}]", names.dns1123_subdomain)
 
 
 def host_ports(found: list[Tree], path: str) -> Causes:

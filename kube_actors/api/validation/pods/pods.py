@@ -3,7 +3,7 @@
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import annotations, labels
-from kube_actors.api.validation.numbers import each_at, one_of, within
+from kube_actors.api.validation.numbers import each_at, named, one_of, unseen, within
 from kube_actors.api.validation.pods.annotations import as_their_fields, pod_annotations
 from kube_actors.api.validation.pods.containers import container, probes_and_hooks
 from kube_actors.api.validation.pods.mounts import Volumes
@@ -98,8 +98,7 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
         yield from labels(spec["nodeSelector"], f"{path}.nodeSelector")
     for key, rule in _NAMED:
         if spec.get(key):
-            for fault in rule(spec[key]):
-                yield Cause.invalid(f"{path}.{key}", spec[key], fault)
+            yield from named(spec[key], f"{path}.{key}", rule)
     yield from pod_security(spec, f"{path}.securityContext")
     yield from host_processes(spec, path)
     if "affinity" in spec:
@@ -136,11 +135,8 @@ def _gates(spec: Tree, path: str) -> Causes:
     seen: set[str] = set()
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         here, name = f"{path}.schedulingGates[{index}]", gate.get("name", "")
-        for fault in names.qualified_name(name):
-            yield Cause.invalid(here, name, fault)
-        if name in seen:
-            yield Cause.duplicate(here, name)
-        seen.add(name)
+        yield from named(name, here, names.qualified_name)
+        yield from unseen(name, here, seen)
 
 
 def _containers(spec: Tree, path: str, mountable: Volumes) -> Causes:

@@ -109,16 +109,14 @@ def environment_sources(sources: list[Tree], path: str) -> Causes:
     for index, source in enumerate(sources):
         here = f"{path}[{index}]"
         if source.get("prefix"):
-            for fault in names.environment_name(source["prefix"]):
-                yield Cause.invalid(f"{here}.prefix", source["prefix"], fault)
+            yield from named(source["prefix"], f"{here}.prefix", names.environment_name)
         found = [name for name in ("configMapRef", "secretRef") if name in source]
         for name in found:
             referred = source[name].get("name")
             if not referred:
                 yield Cause.required(f"{here}.{name}.name")
             else:
-                for fault in names.dns1123_subdomain(referred):
-                    yield Cause.invalid(f"{here}.{name}.name", referred, fault)
+                yield from named(referred, f"{here}.{name}.name", names.dns1123_subdomain)
         if not found:
             yield Cause.invalid(path, "", "must specify one of: `configMapRef` or `secretRef`")
         elif len(found) > 1:
@@ -127,13 +125,11 @@ def environment_sources(sources: list[Tree], path: str) -> Causes:
 
 def _key_ref(ref: Tree, path: str) -> Causes:
     name, key = ref.get("name", ""), ref.get("key")
-    for fault in names.dns1123_subdomain(name):
-        yield Cause.invalid(f"{path}.name", name, fault)
+    yield from named(name, f"{path}.name", names.dns1123_subdomain)
     if not key:
         yield Cause.required(f"{path}.key")
     else:
-        for fault in names.config_key(key):
-            yield Cause.invalid(f"{path}.key", key, fault)
+        yield from named(key, f"{path}.key", names.config_key)
 
 
 def field_ref(ref: Tree, path: str, allowed: tuple[str, ...] = _VOLUME_FIELDS) -> Causes:

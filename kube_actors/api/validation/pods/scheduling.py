@@ -22,8 +22,7 @@ def tolerations(found: list[Tree], path: str) -> Causes:
         key, operator = each.get("key"), each.get("operator") or ""
         value, effect = each.get("value") or "", each.get("effect") or ""
         if key:
-            for fault in names.qualified_name(key):
-                yield Cause.invalid(f"{here}.key", key, fault)
+            yield from named(key, f"{here}.key", names.qualified_name)
         elif operator != "Exists":
             yield Cause.invalid(f"{here}.operator", operator, _EMPTY_KEY)
         if each.get("tolerationSeconds") is not None and effect != "NoExecute":
@@ -48,8 +47,7 @@ def taints(found: list[Tree], path: str) -> Causes:
     for index, taint in enumerate(found):
         here = f"{path}[{index}]"
         key, value, effect = taint.get("key", ""), taint.get("value", ""), taint.get("effect", "")
-        for fault in names.qualified_name(key):
-            yield Cause.invalid(f"{here}.key", key, fault)
+        yield from named(key, f"{here}.key", names.qualified_name)
         faults = names.label_value(value)
         if faults:
             yield Cause.invalid(f"{here}.value", value, ";".join(faults))
@@ -147,8 +145,7 @@ def _node_term(term: Tree, path: str) -> Causes:
     for index, expression in enumerate(term.get("matchExpressions") or ()):
         yield from _node_requirement(expression, f"{path}.matchExpressions[{index}]")
         key = expression.get("key", "")
-        for fault in names.qualified_name(key):
-            yield Cause.invalid(f"{path}.matchExpressions[{index}].key", key, fault)
+        yield from named(key, f"{path}.matchExpressions[{index}].key", names.qualified_name)
     for index, expression in enumerate(term.get("matchFields") or ()):
         here = f"{path}.matchFields[{index}]"
         key = expression.get("key", "")

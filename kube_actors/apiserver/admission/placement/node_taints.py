@@ -4,15 +4,14 @@ Otherwise pods could be bound to it before the node lifecycle controller, which 
 has checked it. A node that registers as ready, as our kubelets' nodes do, is not tainted.
 """
 
-from kube_actors.api import NOT_READY, Object
+from kube_actors.api import NOT_READY, Object, has_condition
 
 _TAINT = {"key": NOT_READY, "effect": "NoSchedule"}
 
 
 def admit(node: Object) -> None:
     """Add the not-ready taint to a new Node, unless it has the taint or reports Ready."""
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    if any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions):
+    if has_condition(node, "Ready"):
         return
     spec = node.setdefault("spec", {})
     taints = spec.get("taints") or []

@@ -7,7 +7,6 @@ request, giving a denial, warnings and audit annotations. Controls and messages 
 """
 
 from kube_actors.apiserver.admission.pod_security.evaluation import (
-    PodSecurityResult,
     evaluate_namespace,
     evaluate_pod,
     evaluate_template,
@@ -17,7 +16,6 @@ from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
 
 __all__ = [
     "LevelVersion",
-    "PodSecurityResult",
     "evaluate_namespace",
     "evaluate_pod",
     "evaluate_template",

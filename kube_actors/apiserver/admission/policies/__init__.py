@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     )
     from kube_actors.apiserver.admission.policies.validating import (
         ValidatingPolicy,
-        Values,
         Verdict,
         evaluate_policies,
     )
@@ -74,7 +73,6 @@ __all__ = [
     "MutatingPolicy",
     "Policies",
     "MutationDenial",
-    "Values",
     "Verdict",
     "check",
     "invocations",

@@ -1,7 +1,7 @@
 """Find the admission policies, bindings and params that match a request."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Generic, TypeVar
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Kind, Kinds, Object, errors
@@ -10,20 +10,18 @@ from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCrit
 from kube_actors.apiserver.cache import Entry, WatchCache
 
 
-class Policy(Protocol):
-    """The interface shared by validating and mutating policies."""
+@frozen(eq=False)
+class Policy:
+    """The base of validating and mutating policies.
 
-    @property
-    def name(self) -> str:
-        """The policy's name."""
+    ``criteria`` is the policy's ``matchConstraints``. ``param_kind`` has the apiVersion and kind of
+    its parameters, and is None if it has none.
+    """
 
-    @property
-    def criteria(self) -> MatchCriteria:
-        """The policy's ``matchConstraints``."""
-
-    @property
-    def param_kind(self) -> Mapping[str, Any] | None:
-        """The apiVersion and kind of its parameters, None if it has none."""
+    name: str
+    criteria: MatchCriteria
+    param_kind: Mapping[str, Any] | None
+    ignores_failure: bool
 
 
 P = TypeVar("P", bound=Policy)
@@ -91,10 +89,6 @@ class Misconfigured(Generic[P]):
     message: str
 
 
-class _Wrong(Exception):
-    """A binding's params are misconfigured."""
-
-
 def invocations(
     bound: Iterable[Bound[P]], request: AdmissionRequest, kinds: Kinds, cache: WatchCache
 ) -> Iterator[Invocation[P] | Misconfigured[P]]:
@@ -148,8 +142,6 @@ def _bound(
         params = _params(param_kind, stored, binding.param_ref, request.namespace, cache)
     except errors.StatusError as error:
         yield Misconfigured(policy, binding, f"failed to configure binding: {error.message}")
-    except _Wrong as error:
-        yield Misconfigured(policy, binding, f"failed to configure binding: {error}")
     else:
         for param in params:
             yield Invocation(policy, binding, found, param_kind, param)
@@ -163,13 +155,13 @@ def _params(
     if not kind.namespaced:
         if given:
             text = "paramRef.namespace must not be provided for a cluster-scoped `paramKind`"
-            raise _Wrong(text)
+            raise errors.bad_request(text)
         namespace = ""
     elif not (given or namespace):
         text = (
             "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
         )
-        raise _Wrong(text)
+        raise errors.bad_request(text)
     else:
         namespace = given or namespace
     objects = cache.resource(stored.group, stored.plural)
@@ -180,5 +172,7 @@ def _params(
         selector = from_label_selector(ref.get("selector"))
         found = [each for each in objects.entries(namespace) if selector.matches(each.labels)]
     if not found and ref.get("parameterNotFoundAction") == "Deny":
-        raise _Wrong("no params found for policy binding with `Deny` parameterNotFoundAction")
+        raise errors.bad_request(
+            "no params found for policy binding with `Deny` parameterNotFoundAction"
+        )
     return found

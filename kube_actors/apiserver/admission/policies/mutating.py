@@ -31,7 +31,12 @@ from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
 )
-from kube_actors.apiserver.admission.policies.invocation import Binding, Invocation, Misconfigured
+from kube_actors.apiserver.admission.policies.invocation import (
+    Binding,
+    Invocation,
+    Misconfigured,
+    Policy,
+)
 
 _OBJECT = "Object"
 _UNTESTED = "test failed"
@@ -49,16 +54,12 @@ class Mutation:
 
 
 @frozen(eq=False)
-class MutatingPolicy:
+class MutatingPolicy(Policy):
     """A MutatingAdmissionPolicy with its CEL expressions compiled.
 
     ``again`` is true for ``reinvocationPolicy: IfNeeded``.
     """
 
-    name: str
-    criteria: MatchCriteria
-    param_kind: Mapping[str, Any] | None
-    ignores_failure: bool
     again: bool
     conditions: Conditions
     variables: Variables

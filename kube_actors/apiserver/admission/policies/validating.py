@@ -32,6 +32,7 @@ from kube_actors.apiserver.admission.policies.invocation import (
     Binding,
     Invocation,
     Misconfigured,
+    Policy,
 )
 
 MESSAGE_BYTES_MAX = 5 * 1024
@@ -58,13 +59,9 @@ class Validation:
 
 
 @frozen(eq=False)
-class ValidatingPolicy:
+class ValidatingPolicy(Policy):
     """A ValidatingAdmissionPolicy with its CEL expressions compiled."""
 
-    name: str
-    criteria: MatchCriteria
-    param_kind: Mapping[str, Any] | None
-    ignores_failure: bool
     conditions: Conditions
     variables: Variables
     validations: tuple[Validation, ...]

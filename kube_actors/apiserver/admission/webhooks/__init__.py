@@ -10,7 +10,6 @@ from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationCo
 from kube_actors.apiserver.admission.webhooks.reviews import (
     JSON_PATCH,
     InvalidWebhookResponse,
-    Review,
     Verdict,
     parse_review_response,
     review,
@@ -19,7 +18,6 @@ from kube_actors.apiserver.admission.webhooks.reviews import (
 __all__ = [
     "JSON_PATCH",
     "AdmissionWebhooks",
-    "Review",
     "ReinvocationContext",
     "InvalidWebhookResponse",
     "Verdict",

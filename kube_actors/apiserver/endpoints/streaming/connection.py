@@ -1,18 +1,13 @@
 """An upgraded connection, WebSocket or raw, and the streams multiplexed over it."""
 
 from collections import deque
-from collections.abc import Awaitable, Callable
-from typing import Any
+from collections.abc import Callable
 
 import anyio
 
 from kube_actors.actor.loop import loop_time
+from kube_actors.apiserver.asgi_types import Receive, Send
 from kube_actors.apiserver.http import MORE
-
-Message = dict[str, Any]
-Scope = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
 
 IDLE_S = 4 * 3600.0
 """The idle timeout, equal to a kubelet's ``streamingConnectionIdleTimeout``."""

@@ -8,13 +8,9 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.api import errors
+from kube_actors.apiserver.asgi_types import Receive, Scope, Send
 from kube_actors.apiserver.endpoints.streaming import commands, ports
-from kube_actors.apiserver.endpoints.streaming.connection import (
-    Receive,
-    Scope,
-    Send,
-    UpgradedConnection,
-)
+from kube_actors.apiserver.endpoints.streaming.connection import UpgradedConnection
 from kube_actors.apiserver.request import SessionResponse, StreamingSession
 
 _V4, _V5, _PORTS = "v4.channel.k8s.io", "v5.channel.k8s.io", "portforward.k8s.io"

@@ -16,7 +16,8 @@ from anyio.abc import AnyByteStream, TaskGroup
 from h2.errors import ErrorCodes
 
 from kube_actors.actor.loop import loop_time
-from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Closable, Endpoint
+from kube_actors.apiserver.asgi_types import AsgiApp
+from kube_actors.apiserver.http.connection import PEER_FAULTS, Closable, Endpoint
 from kube_actors.apiserver.http.exchange import ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.multiplexed.frames import Frames

@@ -6,7 +6,8 @@ from typing import Protocol
 import anyio
 
 from kube_actors.actor.loop import loop_time
-from kube_actors.apiserver.http.exchange import ClientGone, Message
+from kube_actors.apiserver.asgi_types import Message
+from kube_actors.apiserver.http.exchange import ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
 from kube_actors.grpc import Signal, link

@@ -8,7 +8,7 @@ got better for ``progressDeadlineSeconds``. ``kubectl rollout status`` reads exa
 from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, new_condition
 from kube_actors.controllers.loop import Failure, Round, seconds
 from kube_actors.controllers.objects import Condition, drop_condition, find_condition
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord
@@ -25,14 +25,9 @@ def has_deadline(deployment: Object) -> bool:
 
 def condition(type_: str, status: str, reason: str, message: str, round_: Round) -> Condition:
     """Build a Deployment condition with the current timestamp."""
-    return {
-        "type": type_,
-        "status": status,
-        "lastUpdateTime": round_.timestamp,
-        "lastTransitionTime": round_.timestamp,
-        "reason": reason,
-        "message": message,
-    }
+    return new_condition(
+        type_, status, reason, message, round_.timestamp, lastUpdateTime=round_.timestamp
+    )
 
 
 def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condition]:

@@ -8,8 +8,9 @@ waits until every pod is counted and none is running. Reasons and messages are K
 from typing import Any
 
 from kube_actors._base.frozen import frozen
+from kube_actors.api import new_condition
 from kube_actors.controllers.loop import Effect, Emit, Round
-from kube_actors.controllers.objects import find_condition, set_condition
+from kube_actors.controllers.objects import is_true, set_condition
 from kube_actors.controllers.workloads.job.completion import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.counting import Count
 from kube_actors.controllers.workloads.job.records import JobPod, JobState
@@ -94,20 +95,14 @@ def _write_numbers(status: dict[str, Any], state: JobState, now: Count, moved: P
 
 
 def _condition(type_: str, status: str, reason: str, message: str, round_: Round) -> Any:
-    return {
-        "type": type_,
-        "status": status,
-        "lastProbeTime": round_.timestamp,
-        "lastTransitionTime": round_.timestamp,
-        "reason": reason,
-        "message": message,
-    }
+    return new_condition(
+        type_, status, reason, message, round_.timestamp, lastProbeTime=round_.timestamp
+    )
 
 
 def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
     """Return the new Suspended condition, or None if the suspension state is unchanged."""
-    known = find_condition(conditions, "Suspended")
-    if (known is not None and known.get("status") == "True") == suspended:
+    if is_true(conditions, "Suspended") == suspended:
         return None
     if suspended:
         return _condition("Suspended", "True", "JobSuspended", "Job suspended", round_)

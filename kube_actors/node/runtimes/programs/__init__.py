@@ -6,7 +6,7 @@ volumes stay in the cluster's directory.
 """
 
 from kube_actors.node.runtimes.programs.container import Container, Program, check_program
-from kube_actors.node.runtimes.programs.http import HttpClient, Resolver, Response
+from kube_actors.node.runtimes.programs.http import HttpClient, Response
 from kube_actors.node.runtimes.programs.runtime import ProgramRuntime, Programs
 from kube_actors.node.runtimes.programs.sockets import open_listener
 from kube_actors.node.runtimes.programs.storage import Storage
@@ -17,7 +17,6 @@ __all__ = [
     "Program",
     "ProgramRuntime",
     "Programs",
-    "Resolver",
     "Response",
     "Storage",
     "check_program",

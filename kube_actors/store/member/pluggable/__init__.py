@@ -5,7 +5,7 @@ the order in which its own node executes them. A linearizable read first asks th
 log's length. The state machine, watches, leases and request checks are the default member's.
 """
 
-from kube_actors.store.member.pluggable.group import ProtocolGroup, StoreObserver
+from kube_actors.store.member.pluggable.group import ProtocolGroup
 from kube_actors.store.member.pluggable.member import run_protocol_member
 
-__all__ = ["ProtocolGroup", "StoreObserver", "run_protocol_member"]
+__all__ = ["ProtocolGroup", "run_protocol_member"]

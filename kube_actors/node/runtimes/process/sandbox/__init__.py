@@ -7,11 +7,7 @@ an OCI image with runc or crun.
 """
 
 from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_program, oci_version
-from kube_actors.node.runtimes.process.sandbox.isolation import (
-    ISOLATIONS,
-    Isolation,
-    namespaces_unavailable,
-)
+from kube_actors.node.runtimes.process.sandbox.isolation import Isolation, namespaces_unavailable
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
@@ -19,7 +15,6 @@ from kube_actors.node.runtimes.process.sandbox.sandbox import ContainerSandbox
 from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 
 __all__ = [
-    "ISOLATIONS",
     "BundleSandbox",
     "ContainerSandbox",
     "Isolation",
