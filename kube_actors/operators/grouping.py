@@ -12,7 +12,9 @@ def index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | N
         if finding.invariant == known.invariant == ORACLE:
             exception = finding.causes[0].exception
             is_same_error = exception and exception == known.causes[0].exception
-            if is_same_error or _subject(known) == _subject(finding):
+            fields = [each.differences[0][:2] for each in (known, finding) if each.differences]
+            is_same_field = len(fields) == 2 and fields[0] == fields[1]
+            if is_same_error or is_same_field or _subject(known) == _subject(finding):
                 return index
         elif known.explains(finding) or _follows_from_stuck_deletion(known, finding):
             return index

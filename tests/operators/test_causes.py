@@ -108,3 +108,14 @@ def test_an_object_that_never_goes_explains_its_failed_recreation(name, index):
     difference = Difference(Key("", "pods", "n", name), ".metadata.deletionTimestamp", "*", None)
     recreated = Diagnosis("path-independence", (), record, differences=(difference,))
     assert add_finding([Diagnosis("finalizers", (), record)], recreated) == index
+
+
+@pytest.mark.parametrize(("path", "index"), [(".data.size", 0), (".data.colour", 1)])
+def test_a_field_that_is_neither_changed_nor_removed_is_one_finding(path, index):
+    def stale(path, expected):
+        record = Record(0)
+        record.violate("path-independence", "differs")
+        difference = Difference(Key("", "configmaps", "n", "a"), path, "1", expected)
+        return Diagnosis("path-independence", (), record, differences=(difference,))
+
+    assert add_finding([stale(".data.size", "2")], stale(path, None)) == index
