@@ -379,7 +379,9 @@ class Baseline:
         seeds = list(dict.fromkeys([0, *(run.seed for run in suspects)]))
         runs: list[Record] = []
         repeated = None
-        while not repeated and (batch := seeds[len(runs) : len(runs) + self.jobs]):
+        # On skipped time a long run is costly, and the first suspect mostly suffices.
+        size = min(self.jobs, 2) if getattr(self.test.operator, "skips_idle", False) else self.jobs
+        while not repeated and (batch := seeds[len(runs) : len(runs) + size]):
             runs += (
                 self._run_against(runs[0], batch) if runs and real_time else self._run_long(batch)
             )

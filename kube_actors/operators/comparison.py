@@ -46,6 +46,7 @@ _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
 _KOPF_HANDLER = re.compile(r"Handler '([^']+)' (?:succeeded|failed)")
 _AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
 _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
+_BACK_OFF = 2.1
 _ALIASED_MIN = 5
 """A shorter generated name is not replaced inside values, where it may occur by chance."""
 
@@ -86,7 +87,7 @@ class Mask:
         """Add generated names and map keys, and the fields that a timer keeps changing."""
         mask = evolve(self, names=self.names.learn([record.objects for record in records]))
         mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
-        return mask.hide(_generated_keys(mask.variations(records)))
+        return mask.hide(_generated_keys(mask.variations(records))) if len(records) > 1 else mask
 
     def learn_standing(self, record: Record) -> "Mask":
         """Add the objects that were created in a run before its first step."""
@@ -275,27 +276,38 @@ class Mask:
 
     def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
         """Yield the fields that changed repeatedly in a step, and had not stopped at its end."""
-        view = _View(self, record.objects)
         resources = written(record)
-        change_times: dict[tuple[int, Key, str], list[float]] = defaultdict(list)
+        updates: dict[tuple[int, Key], list[tuple[float, Object, Object]]] = defaultdict(list)
         step_ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
         for earlier, (at_s, step, event) in pairwise(record.moments):
             if step != earlier.step:
                 step_ends_s[earlier.step] = at_s
-            if not isinstance(event, Change) or not _is_compared(event.key, resources):
+            if isinstance(event, Change) and event.before and event.after:
+                updates[step, event.key].append((at_s, event.before, event.after))
+        view = None
+        for (step, key), changes in updates.items():
+            first_s, last_s = changes[0][0], changes[-1][0]
+            # Flattening is costly, and most objects change in one burst that ended long before.
+            is_burst = step_ends_s[step] - last_s >= _BACK_OFF * (last_s - first_s)
+            if len(changes) < 3 or is_burst or not _is_compared(key, resources):
                 continue
-            if event.before and event.after:
-                old, new = (view.fields(event.key, obj) for obj in (event.before, event.after))
-                for path in differing(old, new):
-                    change_times[step, event.key, path].append(at_s)
-        for (step, key, path), times_s in change_times.items():
-            if len(times_s) < 3:
-                continue
-            # The factors allow for exponential back-off, but not for a burst and one late write.
-            gap_s = times_s[-1] - times_s[-2]
-            previous_gap_s = times_s[-2] - times_s[-3]
-            if step_ends_s[step] - times_s[-1] < 2.1 * gap_s and 3 * previous_gap_s > gap_s:
-                yield view.aliases[key], path
+            view = view or _View(self, record.objects)
+            change_times = defaultdict(list)
+            for at_s, before, after in changes:
+                for path in differing(view.fields(key, before), view.fields(key, after)):
+                    change_times[path].append(at_s)
+            for path, times_s in change_times.items():
+                if _goes_on(times_s, step_ends_s[step]):
+                    yield view.aliases[key], path
+
+
+def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
+    """Check whether changes at these times repeat, and another may follow after ``end_s``."""
+    if len(times_s) < 3:
+        return False
+    # The factors allow for exponential back-off, but not for a burst and one late write.
+    gap_s, previous_gap_s = times_s[-1] - times_s[-2], times_s[-2] - times_s[-3]
+    return end_s - times_s[-1] < _BACK_OFF * gap_s and 3 * previous_gap_s > gap_s
 
 
 class _View:

@@ -15,7 +15,7 @@ from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
 from kube_actors.operators.causes import Cause
-from kube_actors.operators.checkpoints import SEED, Checkpoints, worthwhile_steps
+from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.confirmation import Attempt, Outcome, Plan
 from kube_actors.operators.definition import InvalidTest, OperatorTest
@@ -29,7 +29,9 @@ from kube_actors.operators.plans import PlanQueue, name_of
 from kube_actors.operators.record import Record
 from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 
-_OVERLAP, _OVERLAPPING_MAX = 4, 16
+_RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
+_FORKS_PER_CORE = 2
+"""A forked command leaves its core idle before each jump, until the tracer has looked again."""
 _ROUND_MIN = 8
 _Task = tuple[Plan, Mask, list[Cause]]
 Progress = Callable[[Verdict, int], None]
@@ -63,8 +65,8 @@ def search(
             If the operator no longer reaches one, that fault is tried at all of its points.
         budget: The most runs with faults, not counting those that confirm and shrink a failure.
         findings_max: Stop after this many findings.
-        jobs: The number of forked processes. None means one for each core, and four for each core
-            in real time, where a run mostly waits.
+        jobs: The number of forked processes. None means one for each core; two for a command with a
+            network of its own; and four in real time, where a run mostly waits.
         strict: Turn warnings into findings.
         progress: Called with the verdict so far and the number of planned runs, after each run with
             faults. A finding that takes no fault comes earlier, with 0 planned runs.
@@ -121,9 +123,10 @@ def default_jobs(test: OperatorTest) -> int:
         return 1  # The lines that ran in a worker would not be counted.
     affinity = getattr(os, "sched_getaffinity", None)
     cores = len(affinity(0)) if affinity else os.cpu_count() or 1
+    per_core = _RUNS_PER_CORE if test.operator.real_time else 1
     if getattr(test.operator, "skips_idle", False):
-        return cores
-    return max(cores, min(_OVERLAP * cores, _OVERLAPPING_MAX)) if test.operator.real_time else cores
+        per_core = _FORKS_PER_CORE if can_fork(test) else 1
+    return max(cores, min(per_core * cores, _OVERLAPPING_MAX))
 
 
 def _parse_points(inject: Iterable[str | InjectionPoint]) -> tuple[InjectionPoint, ...]:
