@@ -112,7 +112,7 @@ _SEEDS = 20
     bare_is_count=True,
     seeds="Run these seeds, both ends included; a bare number is a count.",
     time="Start no further run after this long [default with --example: 5m].",
-    jobs="Parallel runs [default: the cores; in real time, four for each].",
+    jobs="Parallel runs [default: the cores; for a command, up to four for each].",
     fault="Inject only these faults; see --list.",
 )
 @click.option(

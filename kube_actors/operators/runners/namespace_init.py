@@ -135,37 +135,30 @@ def _enter_root(overlay: str, root: str) -> None:
 def _merge(host: str, overlay: str, merged: str) -> None:
     """Fill ``merged`` with the entries of both; the overlay wins, and directories are merged."""
     os.chmod(merged, os.stat(host).st_mode | 0o700)
-    overlay_names = os.listdir(overlay)
-    for name in {*os.listdir(host), *overlay_names}:
-        host_path, overlay_path, target = (
-            os.path.join(directory, name) for directory in (host, overlay, merged)
-        )
-        if (
-            name in overlay_names
-            and os.path.isdir(overlay_path)
-            and os.path.isdir(host_path)
-            and os.access(host_path, os.R_OK)
-        ):
+    # An entry knows its type. On skipped time, each ``stat`` would stop for the tracer.
+    host_entries = {entry.name: entry for entry in os.scandir(host)}
+    for entry in list(os.scandir(overlay)):
+        covered, target = host_entries.pop(entry.name, None), f"{merged}/{entry.name}"
+        if covered and entry.is_dir() and os.path.isdir(covered) and os.access(covered, os.R_OK):
             os.mkdir(target)
-            _merge(host_path, overlay_path, target)
-        elif name in overlay_names:
-            _bind(overlay_path, target)
+            _merge(covered.path, entry.path, target)
         else:
-            # It may be gone by now, or out of this user's reach.
-            with suppress(OSError):
-                _bind(host_path, target)
+            _bind(entry, target)
+    for name, entry in host_entries.items():
+        with suppress(OSError):  # It may be gone by now, or out of this user's reach.
+            _bind(entry, f"{merged}/{name}")
 
 
-def _bind(source: str, target: str) -> None:
+def _bind(source: os.DirEntry[str], target: str) -> None:
     """Create ``target`` and bind-mount ``source`` on it; a symbolic link is recreated instead."""
-    if os.path.islink(source):
+    if source.is_symlink():
         os.symlink(os.path.realpath(source), target)
         return
-    if os.path.isdir(source):
+    if source.is_dir():
         os.mkdir(target)
     else:
         os.close(os.open(target, os.O_CREAT))
-    _mount(source, target, _BIND | _REC)
+    _mount(source.path, target, _BIND | _REC)
 
 
 def _fork_socket_server(control: _socket.socket) -> None:

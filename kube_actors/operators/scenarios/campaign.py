@@ -31,6 +31,11 @@ from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 
 TIME_S = 300.0
 _NAMES_MAX = 4
+_SHARES, _COMMAND_SHARES = (1, 2), (4, 10)
+"""The injections that follow each scenario, while high-priority ones wait and after that.
+
+A command's scenarios cost far more than its forks with faults, if they need runs from boot.
+"""
 _EARLY_RUNS = 6
 """The runs with faults that a command makes before its fault-free schedules."""
 
@@ -167,8 +172,7 @@ class _Campaign:
         self._verdict = baseline.verdict
         self._limits = limits
         self._progress = progress
-        # A command makes few runs, and scenarios would take half of them.
-        self._extra_injections = 2 if _is_forked_command(test) else 0
+        self._shares = _COMMAND_SHARES if _is_forked_command(test) else _SHARES
         self._clock = clock
         self._began_s = clock()
         self._allowed_s = deadline_s - self._began_s
@@ -297,9 +301,9 @@ class _Campaign:
                 self._cache.add(task.scenario, revealed=True)
 
     def _next_batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
-        """Choose the next runs: two injections for each scenario, which itself costs two runs.
+        """Choose the next runs: scenarios, each with its share of injections.
 
-        While high-priority scenarios wait, each gets only one, as they may bring better injection
+        While high-priority scenarios wait, the share is small, as they may bring better injection
         points. Injections like one already tried wait until no scenario is left.
         """
         batch: list[Scenario | Injection] = []
@@ -311,9 +315,11 @@ class _Campaign:
                 return batch
         # Real-time runs are slow, so it pays to choose again after fewer of them.
         for _ in range(self._jobs * (1 if self._test.operator.real_time else 3)):
+            if self._test.operator.real_time and len(batch) >= 5 * self._jobs:
+                break
             if queue:
                 batch.append(queue.pop())
-            for _ in range((1 if queue.has_early else 2) + self._extra_injections):
+            for _ in range(self._shares[0 if queue.has_early else 1]):
                 if not self._injections.new:
                     break
                 batch.append(self._injections.pop())
