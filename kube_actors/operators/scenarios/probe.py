@@ -137,6 +137,8 @@ class Prober:
                 direct = self._run(scenario.direct, longer=True)
             finding, warning = self._compare(scenario, long_run, direct, mask)
             if not finding:
+                if failed := failures(long_run):  # Only this run has shown it.
+                    warning = Diagnosis(failed[0], (), long_run)
                 # Runs with faults could not be compared with one that ended too early.
                 return Probe(scenario, warning=warning)
         if finding and (doubt := self._doubt(scenario, finding, direct)):
