@@ -43,6 +43,8 @@ _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 """A list of these is a log: it records the way to a state, which faults do change."""
 _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
+_COPIED_TYPE = re.compile(r'(?<=^\{)"kind":"\w+","apiVersion":"[^"]+",(?="metadata":\{.*"uid":)')
+"""client-go keeps the type of an object from a list, and clears that of one from a watch."""
 _KOPF_HANDLER = re.compile(r"Handler '([^']+)' (?:succeeded|failed)")
 _AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
 _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
@@ -369,7 +371,7 @@ class _View:
 
     def _normalize_text(self, text: str) -> str:
         if text not in self._texts:
-            normal = _KOPF_RETRIES.sub("*", text)
+            normal = _COPIED_TYPE.sub("", _KOPF_RETRIES.sub("*", text))
             normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
             self._texts[text] = mask_volatile(normal, self._mask.given)
         return self._texts[text]

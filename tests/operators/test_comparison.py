@@ -166,3 +166,13 @@ def test_a_field_is_periodic_if_it_still_changes_at_the_end(times_s: Any, masked
         record.moments.append(Moment(at_s, 1, change))
     record.moments.append(record.moments[0]._replace(at_s=55))
     assert bool(Mask().learn_volatile([record]).learned) == masked
+
+
+@pytest.mark.parametrize(("size", "count"), [(1, 0), (2, 1)])
+def test_a_copy_of_an_object_is_compared_without_its_type(size: int, count: int) -> None:
+    def with_copy(**copy: Any) -> Record:
+        annotations = {"spec": orjson.dumps(copy).decode()}
+        return run(obj("ingresses", "a", metadata={"annotations": annotations}))
+
+    listed = with_copy(kind="Site", apiVersion="a.io/v1", metadata={"uid": "u"}, size=size)
+    assert len(differences(Mask(), listed, with_copy(metadata={"uid": "u"}, size=1))) == count

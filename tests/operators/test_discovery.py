@@ -369,6 +369,19 @@ def test_a_controller_of_pods_gets_a_rollout_and_old_objects() -> None:
     assert (rollout["metadata"]["namespace"], last.wait_s) == ("shop", 1200)
 
 
+def test_a_controller_of_nodes_also_gets_a_new_node() -> None:
+    seen = Observation(served_kinds([]), [Watch("", "nodes")], "default")
+    first, *_, last = Candidates({}).inputs.built_in(seen)
+    assert [each.main["metadata"]["name"] for each in (first, last)] == ["node-1", "sample"]
+
+
+def test_a_label_is_read_from_the_default_of_a_setting() -> None:
+    repository({"main.py": "name = os.getenv('COPY_LABEL',\n    'shop.example/copy')"})
+    seen = Observation(served_kinds([]), [Watch("", "secrets")], "default")
+    first = Candidates({}).inputs.built_in(seen)[0]
+    assert first.main["metadata"].get("labels") == {"shop.example/copy": "true"}
+
+
 @pytest.mark.system
 def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
     text = "api('/version'), time.sleep(9999)"

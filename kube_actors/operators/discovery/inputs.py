@@ -37,7 +37,7 @@ _COMMAND = re.compile(
 )
 _FILTER = re.compile(r"@kopf\.[^)]*?(?:labels|annotations) *= *\{(.*?)\}", re.DOTALL)
 _CRITERION = re.compile(r"""["']([\w./-]+)["']: *(?:["'](.*?)["']|kopf\.PRESENT)""")
-_CONSTANT = re.compile(rf"""(?i)(?:annotation|label)[^"'\n]*["']({_KEY})["']""")
+_CONSTANT = re.compile(rf"""(?i)(?:annotation|label)[^"'\n]*(?:["'],\s*)?["']({_KEY})["']""")
 
 
 @frozen
@@ -181,6 +181,9 @@ class Inputs:
         single = made(self._markers)
         together = {key: text for marker in self._markers for key, text in marker.items()}
         first = [*marked[:4], *single[:1], *plain[:2], *made([{}]), *single[1:], *made([together])]
+        if "Node" in watched:  # The others change a node that exists; this one joins.
+            node = made_up.minimal("v1", "Node", {"labels": {"kubernetes.io/os": "linux"}})
+            first.append(Input(node, [node], Sample(Path(), [])))
         if seen.polls and first:
             mains = [each.main for each in single or first[:1]]
             old = [with_metadata(obj, name=f"{made_up.NAME}-{i}") for i, obj in enumerate(mains)]
