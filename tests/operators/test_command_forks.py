@@ -1,5 +1,8 @@
 """The runs of a command are forked from a cluster that is ready."""
 
+import sys
+from unittest.mock import Mock
+
 import pytest
 from anyio._backends import _asyncio
 
@@ -14,6 +17,9 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.record import Record, Timing
+from kube_actors.operators.scenarios.generation import Scenario
+from kube_actors.operators.scenarios.probe import Prober
+from kube_actors.operators.search import default_jobs
 from tests.operators.deployment.test_pod import EXPECTED, as_process
 from tests.operators.widgets import manifests, widget
 
@@ -56,3 +62,27 @@ def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
     plan = confirmation.Plan(0, (InjectionPoint("kill:operator", 1),), "")
     outcome = attempt.confirm(plan, record, ())
     assert (len(outcome.confirmed), len(outcome.unconfirmed)) == counts
+
+
+@pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
+def test_two_forks_share_a_core(
+    monkeypatch: pytest.MonkeyPatch, is_forked: bool, jobs: int
+) -> None:
+    monkeypatch.delitem(sys.modules, "coverage", raising=False)
+    monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1})
+    monkeypatch.setattr(Command, "skips_idle", True)
+    monkeypatch.setitem(default_jobs.__globals__, "can_fork", lambda test: is_forked)
+    assert default_jobs(OperatorTest(Command("true"))) == jobs
+
+
+def test_violation_in_only_the_long_run_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    crashed = Record(0)
+    crashed.violate("alive", "it has ended 3 times")
+    prober = Prober(OperatorTest(Command("true")), Record(0), Mask(), Mock())
+    monkeypatch.setattr(
+        prober, "_run", lambda *_, longer=False, **__: crashed if longer else Record(0)
+    )
+    monkeypatch.setattr(prober, "_is_unsatisfiable", lambda *_: False)
+    monkeypatch.setattr(prober, "_compare", lambda _, run, *__: (run is not crashed, None))
+    probe = prober.probe(Scenario("rollback", [Mock()], [Mock()]))
+    assert (probe.finding, probe.warning and probe.warning.invariant) == (None, "alive")
