@@ -21,13 +21,14 @@ $(STAMP): pyproject.toml .ci/constraints.txt
 	  { echo "kube_actors needs Python 3.11 or newer: make PYTHON=/path/to/python3.11 …" >&2; exit 2; }
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV) || \
 	  { echo "this Python cannot make a virtual environment: install its venv module" >&2; exit 2; }
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check \
-	  --constraint .ci/constraints.txt --editable '.[dev]'
+	.ci/install $(VENV) $(BIN)/python --constraint .ci/constraints.txt --editable '.[dev]'
 	@$(BIN)/python -m compileall -q -j0 kube_actors
 	@touch $(STAMP)
 
-# pytest compiles each test file once, which every worker would otherwise do for itself.
+# Compiles the libraries and the test files once, which every worker and container would otherwise do.
 $(COMPILED): $(STAMP)
+	@find $(VENV)/lib -name '*.py' | grep -vE '/(_?tests|mypyc?|fontTools|kubernetes/aio)/' | \
+	  xargs -P $(WORKERS) -n 1000 $(BIN)/python -m compileall -qq || true
 	@find tests -name 'test_*.py' | sort | xargs -P $(WORKERS) -n 250 $(BIN)/python -m pytest --collect-only >/dev/null || true
 	@touch $(COMPILED)
 

@@ -6,7 +6,10 @@ A test names those that it needs in its marker, as in ``pytest.mark.system("kube
 import os
 import shutil
 import sys
+from pathlib import Path
 
+INSTALL = (str(Path(__file__).parents[1] / ".ci" / "install"), sys.prefix)
+"""The command that installs packages; an interpreter and pip's arguments follow."""
 SEARCH_PATH = (f"{sys.prefix}/programs/bin", *os.get_exec_path(), "/usr/sbin", "/sbin")
 
 

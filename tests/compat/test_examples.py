@@ -1,5 +1,6 @@
 """The examples of every release run unchanged. They come from the repository's history."""
 
+import ast
 import subprocess
 import sys
 from itertools import pairwise
@@ -10,19 +11,30 @@ import pytest
 from tests.compat.conftest import RELEASES
 
 ROOT = Path(__file__).parents[2]
+SAME_OBJECTS = """
+import sys
+exec(sys.argv[1], old := {})
+exec(sys.argv[2], new := {})
+assert old == new
+"""
 
 
 def git(*args):
     return subprocess.run(["git", *args], cwd=ROOT, capture_output=True, check=True).stdout
 
 
-def unchanged_in_next_release(release):
+def in_next_release(release, name):
+    """Return the next release's version of a file; empty if there is none."""
     successor = dict(pairwise(RELEASES)).get(release)
-    if successor is None:
-        return set()
-    files = git("ls-tree", "-r", "--name-only", release, "examples").decode().split()
-    changed = git("diff", "--name-only", "--no-renames", release, successor, "--", "examples")
-    return set(files) - set(changed.decode().split())
+    is_kept = successor and git("ls-tree", successor, name)
+    return git("show", f"{successor}:{name}") if is_kept else b""
+
+
+def imports_and_rest(source):
+    body = ast.parse(source).body
+    imports = [node for node in body if isinstance(node, ast.Import | ast.ImportFrom)]
+    rest = [node for node in body if node not in imports]
+    return ["\n".join(map(ast.unparse, part)) for part in (imports, rest)]
 
 
 @pytest.mark.system("git", "tar")
@@ -35,15 +47,20 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
     programs = sorted((tmp_path / "examples").rglob("*.py"))
     assert programs
-    unchanged = unchanged_in_next_release(release)
     operators = []
     for path in programs:
-        if path.relative_to(tmp_path).as_posix() in unchanged:
+        later = in_next_release(release, path.relative_to(tmp_path).as_posix())
+        if later == path.read_bytes():
             continue  # that release's test runs it
         today = ROOT / path.relative_to(tmp_path)
         if today.exists() and today.read_bytes() == path.read_bytes():
             continue  # the tests of today's examples run it
-        if path.name.endswith("_test.py"):
+        imports, rest = imports_and_rest(path.read_bytes())
+        later_imports, later_rest = imports_and_rest(later)
+        if later and rest == later_rest:
+            # If both import the same objects, it is the program that the next release's test runs.
+            command = ["-c", SAME_OBJECTS, imports, later_imports]
+        elif path.name.endswith("_test.py"):
             command = ["-m", "pytest", "-q", "-p", "no:cacheprovider", str(path)]
         elif path.parent.name == "operators":
             # These wait for a cluster when they are run; their imports and definitions must work.

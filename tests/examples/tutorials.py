@@ -16,6 +16,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks
+from tests.programs import INSTALL
 
 
 class InstalledTerminal(Terminal):
@@ -29,6 +30,8 @@ class InstalledTerminal(Terminal):
     def run(self, command: str, shown: list[str], code: int = 0) -> None:
         if command.startswith("pip install "):
             pip = [sys.executable, "-m", "pip", "--python", self._python, "install", "--no-compile"]
+            if "kube-actors" not in command:  # Other projects' packages may come the faster way.
+                pip = [*INSTALL, self._python]
             command = command.replace("pip install", shlex.join(pip))
         super().run(command, shown, code)
 

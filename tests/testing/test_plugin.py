@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from tests.programs import INSTALL
 from tests.testing.suites import outcome, run_suite
 
 MARKED = """
@@ -94,8 +95,7 @@ def test_async_cluster_runs_on_a_loop_of_any_scope(tmp_path):
 def test_old_versions_of_pytest_and_its_plugin(tmp_path, pytest_version, asyncio_version, keyword):
     packages = (f"pytest=={pytest_version}", f"pytest-asyncio=={asyncio_version}")
     target = str(tmp_path / "packages")
-    install = [sys.executable, "-m", "pip", "install", "--no-compile", "--target", target]
-    subprocess.run([*install, *packages], check=True)
+    subprocess.run([*INSTALL, sys.executable, "--target", target, *packages], check=True)
     (suite := tmp_path / "suite").mkdir()
     files = {**scoped_tests(keyword), "test_sync.py": "def test_it(kubeconfig): ..."}
     for mode in ("strict", "auto"):
