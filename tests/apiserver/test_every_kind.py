@@ -195,6 +195,7 @@ async def is_explained(w: World, kind: Kind) -> None:
     assert set(listed["verbs"]) == set(kind.verbs)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     ("check", "kinds"),

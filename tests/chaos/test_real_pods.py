@@ -36,6 +36,7 @@ def nodes_of(result):
     return {name: sorted(state_of(pod).node for pod in workloads[name].pods) for name in workloads}
 
 
+@pytest.mark.system
 def test_pods_go_where_the_rehearsal_put_them_whatever_the_clusters_seed():
     nodes = [NodeSpec("process", f"node-{number}", cpu="4", memory="8Gi") for number in range(1, 6)]
     slots = Rehearsal(7, nodes, lambda client: client.apply(MANIFESTS)).execute()

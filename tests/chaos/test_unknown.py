@@ -122,7 +122,8 @@ def test_a_stall_of_the_machine_neither_passes_nor_fails_a_limit():
     assert not spoiling_stall([(40, 49)], result, limits)
 
 
-@pytest.mark.parametrize("seeds", [(10, 11), pytest.param(range(5), marks=pytest.mark.system)])
+@pytest.mark.system
+@pytest.mark.parametrize("seeds", [(10, 11), range(5)])
 def test_the_verdict_agrees_with_an_independent_record(seeds):
     counts = judge(seeds)
     assert counts["cases over their limit"]

@@ -104,6 +104,7 @@ async def test_a_newer_snapshot_is_not_called_damaged(tmp_path):
     assert "another file" not in result.output
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("command", ["show {}", "issue {} m2", "issue {} --etcd ann"])
 def test_a_newer_pki_directory_is_neither_read_nor_written(pki, command):
     (pki / "format").write_text("3\n")

@@ -76,6 +76,7 @@ def texts(request, tmp_path_factory):
     return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"), (".yaml", ".schedule"))
 
 
+@pytest.mark.system
 def test_a_catalogue_schedule_is_read_whole(texts):
     path = texts / "catalogue.schedule"
     written = yaml.safe_load(path.read_text())["faults"]
@@ -94,6 +95,7 @@ def test_a_cluster_file_keeps_its_meaning(texts):
     ]
 
 
+@pytest.mark.system
 def test_an_experiment_file_runs_its_sweep(texts):
     rows = compare(texts / "experiment.yaml").rows
     assert [row.metrics["messages_per_op"].value > 0 for row in rows] == [True] * 4

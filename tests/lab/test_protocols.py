@@ -47,6 +47,7 @@ def test_every_shipped_protocol_is_tested() -> None:
     assert CAMPAIGN_SEED.keys() == FIRST_SEED.keys()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", FIRST_SEED)
 def test_mutant_is_found_in_a_seed_that_its_protocol_survives(name: str) -> None:
     seed, invariant = FIRST_SEED[name]

@@ -39,6 +39,7 @@ def open_cache(**options: Any) -> Cache:
     return Cache.open("kept", OperatorTest(command, steps=["step.yaml"], **options))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", FILES)
 def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
     open_cache().save("run", Record(7))

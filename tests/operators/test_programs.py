@@ -47,6 +47,7 @@ def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loo
     assert before == (dict(os.environ), time.monotonic, socket.socket.connect)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("operation", "message"),
     [

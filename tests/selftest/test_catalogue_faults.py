@@ -47,6 +47,7 @@ def replay(tmp_path: Path, scenario: str, *entries: str) -> Result:
     return CliRunner().invoke(main, words)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("fault", "verbs"),
     [

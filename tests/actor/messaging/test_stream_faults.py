@@ -77,6 +77,7 @@ async def read(actor: Actor, count: int, into: list[int], credit: int = 8) -> No
             into.append(item.number)  # noqa: PERF401 what came before an error is looked at
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("seed", range(24))
 async def test_items_arrive_exactly_once_in_order_without_leaks(seed: int) -> None:
     source = Source(error=No("enough") if seed % 2 else None)

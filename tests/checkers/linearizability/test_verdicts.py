@@ -132,6 +132,7 @@ def test_relaxing_operations_preserves_linearizability(name: str) -> None:
             assert Search(model, part).advance(100_000) is True, seed
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", MODELS)
 def test_shrunk_counterexample_is_minimal(name: str) -> None:
     model = MODELS[name]
@@ -183,6 +184,7 @@ def test_the_explanation_shows_the_stale_read_and_what_made_it_stale() -> None:
     assert "so that it cannot be: read → 1 (process 2, line 7:1)" in report
 
 
+@pytest.mark.system
 def test_search_cache_keys_stay_small_for_a_long_history() -> None:
     """A cached configuration has bits for the open operations, not for the whole history."""
     events = linearizable_history(MODELS["register"], Random(1), clients=5, operations=20_000)

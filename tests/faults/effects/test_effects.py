@@ -67,13 +67,9 @@ async def check_all(world, rows, kind):
         pytest.fail("\n".join(failures))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
-    "kind",
-    [
-        pytest.param("scripted", marks=pytest.mark.system),
-        "coroutine",
-        pytest.param("python", marks=[needs_linux, pytest.mark.system]),
-    ],
+    "kind", ["scripted", "coroutine", pytest.param("python", marks=needs_linux)]
 )
 async def test_faults_on_pods_and_nodes_have_their_effect(kind):
     async with simulated_world(kind) as world:

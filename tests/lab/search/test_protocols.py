@@ -132,6 +132,7 @@ def test_the_bound_on_terms_ends_a_search_of_endless_elections() -> None:
     assert (result.states, result.unreachable, result.caveats) == (4, ["second_term"], ())
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("mutant", "invariant"),
     [
@@ -140,7 +141,7 @@ def test_the_bound_on_terms_ends_a_search_of_endless_elections() -> None:
         ("commits without a majority", "agreement"),
         ("takes appends of an older term", "exception"),
         ("votes for any log", "agreement"),
-        pytest.param("appends without a match", "agreement", marks=pytest.mark.system),
+        ("appends without a match", "agreement"),
     ],
 )
 def test_a_mutant_of_raft_is_found_without_a_seed(mutant: str, invariant: str) -> None:

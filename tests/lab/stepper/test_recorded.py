@@ -10,9 +10,8 @@ SETUP = Setup(duration_s=1.0)
 NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in (1, 2))]
-)
+@pytest.mark.system
+@pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("name", NAMES)
 def test_stepper_replay_of_a_seeded_run_reaches_the_same_statuses(name: str, seed: int) -> None:
     check_replay(name, seed)

@@ -276,6 +276,7 @@ def test_leader_transfer_overrides_the_lease() -> None:
 # -- both together -------------------------------------------------------------------------
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("seed", range(10))
 def test_on_drifting_clocks_no_read_is_ever_stale(seed: int) -> None:
     """Clocks drift up to the bound, while random members campaign and are partitioned."""

@@ -61,6 +61,7 @@ def test_schedule_with_an_unknown_target_is_rejected() -> None:
         find_scenario("store").run(1, schedule=Schedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("verb", RULES["store"])
 def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
     rule = RULES["store"][verb]

@@ -36,6 +36,7 @@ async def failure(stream):
     return caught.value.__cause__.errno, round(anyio.current_time() - began_s)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("seed", range(10))
 async def test_loss_and_reordering_never_damage_a_stream(network, seed):
     ends, random, received = await connection(network), Random(seed), {}

@@ -196,6 +196,7 @@ def check(files: dict[str, bytes]) -> str:
     return "whole" if last == LAST else "torn"
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("damage", DAMAGES)
 @given(seed=st.integers(0, 1 << 32))
 @settings(max_examples=examples(25), deadline=None)

@@ -324,6 +324,7 @@ def never_joined(group: Group, member_ids: list[int]) -> list[int]:
     return [member for member in group.numbers if member > 3 and member not in member_ids]
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(6))
 async def test_changes_under_crashes_leave_one_consistent_configuration(seed: int) -> None:

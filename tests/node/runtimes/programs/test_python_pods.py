@@ -81,6 +81,7 @@ def test_power_cut_loses_unsynced_writes_by_seed(tmp_path, data):
     assert [line.split()[0] for line in cut(2)] != contents
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "fault",
     [lambda f: f.oom_kill("pod/default/p"), lambda f: f.shutdown("node/node-1", for_s=40)],
@@ -137,6 +138,7 @@ def test_coroutine_and_python_containers_share_a_volume_and_exec_runs(tmp_path):
     simulate(main)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("fault", "longest_s"),
     [
@@ -193,6 +195,7 @@ def test_what_cannot_run_is_named_in_the_status(tmp_path, caplog):
     assert "pod default/p0: the program cannot run in the simulation: it forks" in caplog.text
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("path", ["/", "/etc/passwd", "/etc/passwd/below"])
 def test_impossible_mount_is_a_start_error(tmp_path, path):
     async def main():
@@ -213,6 +216,7 @@ def test_sigterm_ends_a_program_below_tini(tmp_path):
     simulate(main)
 
 
+@pytest.mark.system
 def test_cluster_file_names_a_python_image_by_glob(tmp_path):
     (tmp_path / "src").mkdir()
     (tmp_path / "src/main.py").write_text("import sys; print(sys.prefix)")
