@@ -1,6 +1,8 @@
 """The root of the command tree. Heavy imports are deferred, so that ``--help`` is instant."""
 
+import atexit
 import gc
+import io
 import signal
 import sys
 from pathlib import Path
@@ -30,6 +32,13 @@ _GC_THRESHOLD: Final = 10_000
 """A command begins with imports. At Python's default of 700, they spend a tenth in collections."""
 
 
+def _skip_final_collections() -> None:
+    """Spare the exit its garbage collections, unless they may have to flush a user's open file."""
+    files = (each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed)
+    if not any(file.writable() and file.fileno() > 2 for file in files):
+        gc.freeze()
+
+
 class Commands(SectionedGroup):
     """Command group that reports each failure as one line on stderr, without click's usage text."""
 
@@ -38,6 +47,8 @@ class Commands(SectionedGroup):
         if hasattr(signal, "SIGCHLD") and signal.getsignal(signal.SIGCHLD) == signal.SIG_IGN:
             # Inherited from the caller. The kernel would discard every child's exit status.
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        if not args and kwargs.get("args") is None:  # The process is the command's own.
+            atexit.register(_skip_final_collections)
         threshold = gc.get_threshold()[0]
         gc.set_threshold(threshold and max(threshold, _GC_THRESHOLD))
         try:
