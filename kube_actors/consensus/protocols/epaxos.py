@@ -270,11 +270,16 @@ class EPaxos(Node):
         An instance depends on its leader's earlier ones. So the next component is the smallest
         closure of any leader's first unexecuted instance.
         """
-        while closures := list(filter(None, (self._closure(key, node) for node in self.nodes))):
+        closures = [self._closure(key, node) for node in self.nodes]
+        while any(closures):
             before = self.executed.get(key, self._vector())
-            self.executed[key] = min(closures, key=sum)
-            instances = _between(key, before, self.executed[key])
-            component = [self.committed[instance] for instance in instances]
+            after = self.executed[key] = min(filter(None, closures), key=sum)
+            for index, closure in enumerate(closures):
+                if after[index] > before[index]:
+                    closures[index] = self._closure(key, index + 1)
+                elif closure:  # The same instance is still next, so there is no need to search.
+                    closures[index] = tuple(map(max, closure, after))
+            component = [self.committed[instance] for instance in _between(key, before, after)]
             for value in sorted(component, key=lambda value: value.seq):
                 if value.command:
                     self.registers.execute(out, value.command)
