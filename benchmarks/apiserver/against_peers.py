@@ -180,7 +180,7 @@ def main() -> None:
     masters, rounds = options.masters, options.rounds
     seconds, sizes = (4.0, [16]) if options.quick else (5.0, [16, 64])
     if options.smoke:
-        rounds, seconds, sizes = 1, 0.1, [16]
+        masters, rounds, seconds, sizes = 1, 1, 0.1, [16]
     servers: dict[str, Server] = {
         "one process": partial(together, masters),
         "separate processes": partial(apart, masters),

@@ -90,7 +90,8 @@ def measure(
     rounds, size = (1, "smoke") if options.smoke else (options.rounds, "full")
     rows = []
     with tempfile.TemporaryDirectory() as temporary:
-        cache = options.cache or temporary
+        # An empty prefix means the byte code that is already there.
+        cache = options.cache or ("" if options.smoke else temporary)
         if not options.smoke:
             run_pair([ROOT, options.against], "compile", size, cache)
         for name in names:

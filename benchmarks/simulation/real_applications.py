@@ -78,6 +78,8 @@ class NodeKill(ChaosRun):
 
 def kill_node(skip_idle: bool, kill_s: float, excluded: Sequence[str]) -> Measured:
     plan = evolve(make_plan(skip_idle=skip_idle), excluded=excluded)
+    if kill_s < KILL_S:  # A smoke run needs no replicated store.
+        plan = evolve(plan, masters=1)
     began_s, run = time.monotonic(), NodeKill(plan, 0)
     run.kill_s = kill_s
     result = run.execute()
