@@ -205,7 +205,7 @@ class DiskFailure(TargetedFault):
 @register("disk-read-only", "disk", (*_STORES, "pod"), SYSTEMS)
 @frozen
 class DiskReadOnly(TargetedFault):
-    """Fail each change with "read-only file system", as after a remount on errors; reads work."""
+    """Fail each change with "read-only file system". A pod can still read; a store member stops."""
 
     def effect(self) -> Effect:
         return Effect(disk_errno=errno.EROFS)
