@@ -56,6 +56,7 @@ class Baseline:
         defers: Leave the schedules to ``finish``. Until then, a run that ends as the fault-free one
             has passed, but no failure can be judged.
         varying: The fields that another scenario has shown to vary, as in ``Mask.learned``.
+        doubles: Let ``excuses`` run as many schedules again.
 
     Attributes:
         test: The test for further runs, which tolerates what fails without faults.
@@ -75,8 +76,9 @@ class Baseline:
         *,
         defers: bool = False,
         varying: frozenset[str] = frozenset(),
+        doubles: bool = True,
     ) -> None:
-        self._defers = defers
+        self._defers, self._doubles = defers, doubles
         self._varying = varying
         self.cache = cache or Cache()
         self._on_findings = on_findings
@@ -147,7 +149,7 @@ class Baseline:
         test = self.test
         self._long_run: Record | None = None
         self._mask_before_schedules: Mask | None = None
-        self._tried_more_schedules = False
+        self._tried_more_schedules = not self._doubles
         self._long_run_wait_s = 0.0
         first, mask = make_first_run(self.cache, test, self._varying)
         self._runs = [first]

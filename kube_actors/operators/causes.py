@@ -39,6 +39,7 @@ _SAME_EFFECT = (
     {"api-expire-watch", "api-hold-event", "api-delay"},  # The view is stale for a while.
     {"api-expire-watch", "api-cut-watch", "kill:master"},  # A watch breaks.
 )
+_KLOG_SOURCE = re.compile(r"E\d{4} \S+ +\d+ (\S+:\d+)\]")
 _PARTICULARS = re.compile(r"/\S+|\w*\d\w*|(, at last:|; its last write:|; another fault-free).*")
 """The parts of a violation's text that vary between runs with one cause."""
 
@@ -51,7 +52,8 @@ class Cause:
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
     restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
     ``exception`` is the signature of the error that the operator ended with. ``secrets`` are the
-    Secrets in the lines that leaked a value.
+    Secrets in the lines that leaked a value. ``abandoned`` is a failed write that it logged and
+    never repeated, with the line that logged it.
     """
 
     invariant: str
@@ -63,6 +65,7 @@ class Cause:
     exception: str = ""
     logged_error: bool = False
     secrets: frozenset[str] = frozenset()
+    abandoned: str = ""
 
     @property
     def id(self) -> str:
@@ -82,7 +85,7 @@ class Cause:
 
     def explains(self, other: "Cause") -> bool:
         """Check whether another failed run, which may have more faults, has this cause."""
-        if self.secrets & other.secrets:
+        if self.secrets & other.secrets or (self.abandoned and self.abandoned == other.abandoned):
             return True
         if self.exception and other.exception:
             return self.exception == other.exception or self.same_trigger(other)
@@ -150,7 +153,17 @@ def cause_of(
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
     symptom = re.sub(r"\d+", "", f"{key} {path}")
-    return Cause(invariant, key.resource, symptom, *course)
+    abandoned = _abandoned_write(record, key.resource, errors)
+    return Cause(invariant, key.resource, symptom, *course, abandoned=abandoned)
+
+
+def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
+    """Describe the last write of a resource, if it failed and klog names the line that noticed."""
+    writes = [line for line in record.lines if is_write(line) and line.resource == resource]
+    source = _KLOG_SOURCE.match(errors[-1].text) if errors else None
+    if source and writes and writes[-1].code >= 400:
+        return f"{writes[-1].verb} {resource} at {source[1]}"
+    return ""
 
 
 def first_fault_s(record: Record) -> float:

@@ -3,7 +3,9 @@
 import json
 
 import pytest
+from attrs import evolve
 
+from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
 from kube_actors.operators.grouping import add_finding
 from kube_actors.operators.injection_points import parse_point
@@ -52,6 +54,19 @@ def test_an_exception_joins_different_symptoms(one, other, usual, same):
 def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
     known = failed("crash-after", "secrets", traceback(7))
     assert known.explains(failed("api-status:500", "secrets", other)) == same
+
+
+@pytest.mark.parametrize(
+    ("line", "codes", "same"), [(141, [409], True), (160, [409], False), (141, [409, 201], False)]
+)
+def test_a_write_that_one_line_abandons_is_one_cause(line, codes, same):
+    def run(fault, line, codes):
+        finding = failed(fault, "pods", f"E1231 19:46:01.75  39 main.go:{line}] cannot create")
+        writes = (Traced(at_s=1, verb="create", resource="pods", code=code) for code in codes)
+        finding.record.moments += [Moment(1, 1, write) for write in writes]
+        return evolve(finding)
+
+    assert run("api-status:500", 141, [500]).explains(run("api-delay", line, codes)) == same
 
 
 @pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])

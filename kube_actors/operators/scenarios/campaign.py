@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from attrs import evolve
 
-from kube_actors.campaign import Budget, Round, run_rounds, suggestion
+from kube_actors.campaign import Budget, Round, run_rounds
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
@@ -23,7 +23,13 @@ from kube_actors.operators.injection_points import InjectionPoint, find_points
 from kube_actors.operators.paths import ORACLE
 from kube_actors.operators.record import Record
 from kube_actors.operators.run import check_start, run_once
-from kube_actors.operators.scenarios.generation import MID_RECONCILE, OWN, Scenario, generate
+from kube_actors.operators.scenarios.generation import (
+    MID_RECONCILE,
+    OWN,
+    Scenario,
+    generate,
+    select_scenarios,
+)
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
 from kube_actors.operators.search import Progress, confirm, default_jobs, search
@@ -100,7 +106,7 @@ def search_scenarios(
     test, verdict = baseline.test, baseline.verdict
     _name_own_scenario(verdict)
     if baseline.usable:
-        selected = _select(
+        selected = select_scenarios(
             generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
         )
         limits = Budget(
@@ -130,19 +136,6 @@ def _name_own_scenario(verdict: Verdict) -> None:
 def _require_example(test: OperatorTest) -> None:
     if test.example is None:
         raise InvalidTest("scenarios are generated from an example: give one")
-
-
-def _select(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
-    """Return the scenarios that match a ``*`` pattern. Raises InvalidTest if one matches none."""
-    chosen = set()
-    for pattern in patterns:
-        expression = re.compile(".*".join(map(re.escape, pattern.split("*"))))
-        names = {scenario.name for scenario in scenarios if expression.fullmatch(scenario.name)}
-        if not names:
-            hint = suggestion(pattern, (scenario.name for scenario in scenarios))
-            raise InvalidTest(f"there is no scenario {pattern!r} in --list-scenarios{hint}")
-        chosen |= names
-    return [scenario for scenario in scenarios if scenario.name in chosen]
 
 
 class _Reference(NamedTuple):
@@ -333,7 +326,7 @@ class _Campaign:
         If the API rejects a step under the fault, the record is empty and the run counts as missed.
         """
         if isinstance(task, Scenario):
-            return self._prober.probe(task)
+            return self._prober.probe(task, self._verdict.findings)
         test, record, mask = self._references[task.scenario]
         try:
             return self.checkpoints.run(test, SEED, [task.point], record, mask)
@@ -407,12 +400,10 @@ class _Campaign:
                 finding for finding in outcome.confirmed if finding.invariant in new_invariants
             ]
         elif new_invariants:
-            # In real time, a race that is already reported would take long runs to confirm again.
-            varying = verdict.mask.learned if self._test.operator.real_time else frozenset()
             baseline = (
                 known_baseline.reused()
                 if known_baseline
-                else Baseline(reference.test, self._jobs, varying=varying)
+                else self._scenario_baseline(reference.test)
             )
             if baseline.usable:
                 self._baselines[name] = baseline
@@ -443,6 +434,16 @@ class _Campaign:
         index = min(indexes, default=None)
         happened = faults if record.happened else ()
         verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
+
+    def _scenario_baseline(self, test: OperatorTest) -> Baseline:
+        """Make a scenario's fault-free runs; in real time, build on what the others have shown."""
+        if not test.operator.real_time:
+            return Baseline(test, self._jobs)
+        verdict = self._verdict
+        has_race = any(each.invariant == "race" for each in (*verdict.findings, *verdict.warnings))
+        is_first = all(each.invariant != "final-state" for each in verdict.findings)
+        doubles = has_race or is_first
+        return Baseline(test, self._jobs, varying=verdict.mask.learned, doubles=doubles)
 
     def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
         """Check for a path dependence that may be intended, and which a fault has shown again."""

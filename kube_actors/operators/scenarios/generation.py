@@ -1,5 +1,6 @@
 """The scenarios that follow from a test's steps, its example and the example's CRD. Pure."""
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
@@ -8,6 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Kind, Object
 from kube_actors.api.definitions import served_kinds
+from kube_actors.campaign import suggestion
 from kube_actors.operators.definition import InvalidTest, OperatorTest
 from kube_actors.operators.paths import direct_steps
 from kube_actors.operators.record import State
@@ -156,3 +158,16 @@ class _Example:
     def _creation_steps(self, obj: Object) -> list[Step]:
         applied = [obj if other is self.obj else other for other in self._step.applied]
         return [*self._earlier_steps, evolve(self._step, applied=applied)]
+
+
+def select_scenarios(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
+    """Return the scenarios that match a ``*`` pattern. Raises InvalidTest if one matches none."""
+    chosen = set()
+    for pattern in patterns:
+        expression = re.compile(".*".join(map(re.escape, pattern.split("*"))))
+        names = {scenario.name for scenario in scenarios if expression.fullmatch(scenario.name)}
+        if not names:
+            hint = suggestion(pattern, (scenario.name for scenario in scenarios))
+            raise InvalidTest(f"there is no scenario {pattern!r} in --list-scenarios{hint}")
+        chosen |= names
+    return [scenario for scenario in scenarios if scenario.name in chosen]

@@ -14,6 +14,7 @@ from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import Difference
 from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_recently
+from kube_actors.operators.grouping import index_of_cause
 from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
 from kube_actors.operators.run import run_once
@@ -74,8 +75,9 @@ class Prober:
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
-    def probe(self, scenario: Scenario) -> Probe:
-        """Run a scenario, and confirm a violation with a longer wait."""
+    def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
+        """Run a scenario, and confirm a violation; in real time, unless its cause is ``known``."""
+        self._known = known if self._test.operator.real_time else ()
         try:
             return self._probe(scenario)
         except StepRejected:
@@ -126,10 +128,12 @@ class Prober:
         if finding and self._waits_for_server(scenario, record):
             warning = _with_doubt(finding, "it may be waiting for its server")
             finding = None
-        if finding:
+        located = finding and evolve(finding, scenario=scenario.name)
+        is_new = not located or index_of_cause(self._known, located) is None
+        if finding and is_new:
             mask = self._mask_for(scenario, direct)
             finding, warning = self._compare(scenario, record, direct, mask)
-        if finding:
+        if finding and is_new:
             # A handler that is still failing may have asked for a long delay before its retry.
             failing = bool(unmet_goals(record, len(scenario.steps)))
             long_run = self._run(scenario.steps, longer=True, longest=failing)
