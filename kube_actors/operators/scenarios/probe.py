@@ -72,6 +72,7 @@ class Prober:
         self.mask = mask
         self._checkpoints = checkpoints
         self._unmet_goal_count = len(unmet_goals(own, len(test.steps)))
+        self._known: Sequence[Diagnosis] = ()
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
@@ -128,7 +129,7 @@ class Prober:
         if finding and self._waits_for_server(scenario, record):
             warning = _with_doubt(finding, "it may be waiting for its server")
             finding = None
-        located = finding and evolve(finding, scenario=scenario.name)
+        located = evolve(finding, scenario=scenario.name) if finding and self._known else None
         is_new = not located or index_of_cause(self._known, located) is None
         if finding and is_new:
             mask = self._mask_for(scenario, direct)
