@@ -71,6 +71,10 @@ class History(ReportedHistory):
         """Every object of one resource as it is now, by key."""
         return self._objects_by_resource.get(resource, {})
 
+    def within(self, resource: str, namespace: str) -> list[Object]:
+        """The objects of one resource that are in a namespace now."""
+        return [o for o in self.of(resource).values() if o["metadata"]["namespace"] == namespace]
+
 
 def _decoded(key: str, value: bytes) -> Object | None:
     if not value or not key.startswith("/registry/"):

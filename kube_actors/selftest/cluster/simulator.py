@@ -28,7 +28,7 @@ from kube_actors.selftest.cluster.checkers import (
     OwnersKeep,
     WatchChecker,
     WithinRights,
-    history_checkers,
+    history_checker,
 )
 from kube_actors.selftest.cluster.clients import (
     REGISTERS,
@@ -148,7 +148,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             WithinRights(self.violations).on_envelope,
         ]
         self.history.listeners += [
-            *history_checkers(self.history, self.violations),
+            history_checker(self.history),
             LeaseExclusive(self.violations, self.plan.timings.renew_deadline_s, self.clocks.true_s),
             gc_checker,
         ]

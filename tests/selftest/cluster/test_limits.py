@@ -8,13 +8,14 @@ from attrs import evolve
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster import INVARIANTS, Change
+from kube_actors.selftest.cluster.checkers import history_checker
 from kube_actors.selftest.cluster.checkers.limits import (
     RecentValues,
-    ServiceAddresses,
     max_pods,
-    requests,
 )
+from kube_actors.selftest.cluster.checkers.objects import requests
 from kube_actors.selftest.cluster.faults import Shape
+from kube_actors.selftest.cluster.history import History
 from kube_actors.selftest.cluster.scenarios import GENERAL, ClusterScenario
 from kube_actors.simulation import Fault
 
@@ -53,12 +54,13 @@ def test_pod_requests_are_the_sum_of_its_container_requests() -> None:
 
 def test_duplicate_cluster_ip_is_a_violation_but_reuse_after_deletion_is_not() -> None:
     violations = Violations(INVARIANTS)
-    checker = ServiceAddresses(violations)
+    checker = history_checker(History(violations))
 
     def service(name: str, revision: int, ip: str, old_ip: str = "") -> None:
         key = f"/registry/core/services/default/{name}"
         new, old = (
-            {"spec": {"clusterIPs": [address]}} if address else None for address in (ip, old_ip)
+            {"metadata": {}, "spec": {"clusterIPs": [address]}} if address else None
+            for address in (ip, old_ip)
         )
         checker(Change(revision, key, b"", new, old))
 

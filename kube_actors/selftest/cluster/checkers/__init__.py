@@ -7,7 +7,7 @@ from kube_actors.selftest.cluster.checkers.collector import OwnersKeep
 from kube_actors.selftest.cluster.checkers.convergence import unfinished
 from kube_actors.selftest.cluster.checkers.kinds import DEFINITIONS
 from kube_actors.selftest.cluster.checkers.leases import LeaseExclusive
-from kube_actors.selftest.cluster.checkers.registry import history_checkers
+from kube_actors.selftest.cluster.checkers.registry import history_checker
 from kube_actors.selftest.cluster.checkers.rights import WithinRights
 from kube_actors.selftest.cluster.checkers.watching import WatchChecker
 
@@ -17,6 +17,6 @@ __all__ = [
     "OwnersKeep",
     "WatchChecker",
     "WithinRights",
-    "history_checkers",
+    "history_checker",
     "unfinished",
 ]

@@ -1,10 +1,11 @@
 """Checks that PersistentVolumeClaims outlive their pods, and token Secrets die with accounts."""
 
-from kube_actors.invariants import Violations
+from collections.abc import Iterator
+
+from kube_actors.selftest.cluster.checkers.objects import PODS, node_of
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 CLAIMS = "core/persistentvolumeclaims"
-PODS = "core/pods"
 _TOKEN = "kubernetes.io/service-account-token"
 _ACCOUNT = "kubernetes.io/service-account."
 
@@ -16,12 +17,10 @@ class ClaimsStay:
     node.
     """
 
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
+    def __init__(self) -> None:
         self._users: dict[str, list[str]] = {}
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         before, after = change.before, change.object
         if change.resource != CLAIMS or before is None:
             return
@@ -29,18 +28,17 @@ class ClaimsStay:
         if uid not in self._users:
             if after is not None and not after["metadata"].get("deletionTimestamp"):
                 return
-            self._users[uid] = users(self._history, before)
+            self._users[uid] = users(history, before)
         if after is not None:
             return
         users_at_deletion = self._users.pop(uid)
-        remaining_users = [pod for pod in users(self._history, before) if pod in users_at_deletion]
+        remaining_users = [pod for pod in users(history, before) if pod in users_at_deletion]
         if remaining_users:
             pod_uid = remaining_users[0]
-            text = (
+            yield (
                 f"{change.key} was deleted at revision {change.revision}, while pod {pod_uid} "
                 "uses it"
             )
-            self._violations.report("claims-stay", text)
 
 
 def users(history: History, claim: Object) -> list[str]:
@@ -49,9 +47,8 @@ def users(history: History, claim: Object) -> list[str]:
     namespace = claim["metadata"]["namespace"]
     return [
         pod["metadata"]["uid"]
-        for pod in history.of(PODS).values()
-        if pod["metadata"]["namespace"] == namespace
-        and pod["spec"].get("nodeName")
+        for pod in history.within(PODS, namespace)
+        if node_of(pod)
         and any(
             (volume.get("persistentVolumeClaim") or {}).get("claimName") == name
             for volume in pod["spec"].get("volumes") or ()

@@ -5,8 +5,17 @@ dead node cannot terminate, so it and whatever waits for it are exempt. So are p
 node, and their owners.
 """
 
+from kube_actors.api import has_condition
 from kube_actors.selftest.cluster.checkers.claims import CLAIMS, unreconciled_token_secrets, users
-from kube_actors.selftest.cluster.checkers.limits import load, node_of, requests
+from kube_actors.selftest.cluster.checkers.objects import (
+    PODS,
+    active_pods,
+    is_terminating,
+    labels_of,
+    load,
+    node_of,
+    requests,
+)
 from kube_actors.selftest.cluster.checkers.quotas import miscounted_quotas
 from kube_actors.selftest.cluster.history import History, Object
 
@@ -17,7 +26,7 @@ def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str,
         ("dependents-go", f"{key} has no owner left")
         for key in orphans(history, dead_nodes)
         # Once it is being deleted, ``_still_terminating`` says whether it may still wait.
-        if not history.objects[key]["metadata"].get("deletionTimestamp")
+        if not is_terminating(history.objects[key])
     ]
     unschedulable_owners = _owners_of_unschedulable_pods(history, dead_nodes)
     unconverged = [
@@ -45,7 +54,7 @@ def orphans(history: History, exempt_nodes: tuple[str, ...] = ()) -> list[str]:
 
 
 def _deployment_problems(
-    history: History, dead_nodes: tuple[str, ...], unschedulable_owners: dict[str, None]
+    history: History, dead_nodes: tuple[str, ...], unschedulable_owners: set[str]
 ) -> list[str]:
     """Describe the Deployments whose status or live pods do not match their spec.
 
@@ -57,10 +66,7 @@ def _deployment_problems(
         status = deployment.get("status") or {}
         name = deployment["metadata"]["name"]
         replicas = spec.get("replicas", 1)
-        if (
-            deployment["metadata"].get("deletionTimestamp")
-            or deployment["metadata"]["uid"] in unschedulable_owners
-        ):
+        if is_terminating(deployment) or deployment["metadata"]["uid"] in unschedulable_owners:
             continue
         if status.get("observedGeneration") != deployment["metadata"].get("generation"):
             problems.append(f"deployment {name}: its newest generation was not observed")
@@ -70,28 +76,18 @@ def _deployment_problems(
             for field in ("replicas", "updatedReplicas", "availableReplicas")
             if (status.get(field) or 0) != replicas
         ]
+        pods = active_pods(history, deployment["metadata"]["namespace"])
         live_pods = [
-            pod for pod in _active_pods(history, name, deployment) if node_of(pod) not in dead_nodes
+            pod
+            for pod in pods
+            if labels_of(pod).get("app") == name and node_of(pod) not in dead_nodes
         ]
         if len(live_pods) != replicas:
             problems.append(f"deployment {name}: {len(live_pods)} living pods of {replicas}")
     return problems
 
 
-def _active_pods(history: History, app: str, deployment: Object) -> list[Object]:
-    """Find a Deployment's pods by their ``app`` label, omitting finished and terminating ones."""
-    namespace = deployment["metadata"]["namespace"]
-    return [
-        pod
-        for pod in history.of("core/pods").values()
-        if pod["metadata"]["namespace"] == namespace
-        and (pod["metadata"].get("labels") or {}).get("app") == app
-        and not pod["metadata"].get("deletionTimestamp")
-        and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
-    ]
-
-
-def _owners_of_unschedulable_pods(history: History, dead_nodes: tuple[str, ...]) -> dict[str, None]:
+def _owners_of_unschedulable_pods(history: History, dead_nodes: tuple[str, ...]) -> set[str]:
     """Collect the UIDs of the direct and indirect owners of pods that fit on no live node."""
     nodes = [
         node
@@ -99,30 +95,25 @@ def _owners_of_unschedulable_pods(history: History, dead_nodes: tuple[str, ...])
         if node["metadata"]["name"] not in dead_nodes
     ]
     loads = [load(history, node) for node in nodes]
-    owner_uids: dict[str, None] = {}
-    for pod in history.of("core/pods").values():
-        if node_of(pod) or pod["metadata"].get("deletionTimestamp"):
-            continue
-        pod_requests = {"pods": 1.0, **requests(pod)}
-        if any(_fits(pod_requests, node_load) for node_load in loads):
-            continue
-        dependents = [pod]
-        while dependents:
-            uids = [
-                owner["uid"]
-                for obj in dependents
-                for owner in obj["metadata"].get("ownerReferences") or ()
-            ]
-            owner_uids.update(dict.fromkeys(uids))
-            dependents = [
-                obj
-                for obj in history.objects.values()
-                if (obj.get("metadata") or {}).get("uid") in uids
-            ]
-    return owner_uids
+    waiting = (p for p in history.of(PODS).values() if not node_of(p) and not is_terminating(p))
+    pods = [pod for pod in waiting if not any(_fits(pod, node_load) for node_load in loads)]
+    return _owner_uids(history, pods)
 
 
-def _fits(pod_requests: dict[str, float], node_load: dict[str, tuple[float, float]]) -> bool:
+def _owner_uids(history: History, dependents: list[Object]) -> set[str]:
+    """Collect the UIDs of the direct and indirect owners of some objects."""
+    by_uid = {obj["metadata"]["uid"]: obj for obj in history.objects.values() if "metadata" in obj}
+    found: set[str] = set()
+    while dependents:
+        owners = (o for obj in dependents for o in obj["metadata"].get("ownerReferences") or ())
+        uids = {owner["uid"] for owner in owners} - found
+        found |= uids
+        dependents = [by_uid[uid] for uid in uids if uid in by_uid]
+    return found
+
+
+def _fits(pod: Object, node_load: dict[str, tuple[float, float]]) -> bool:
+    pod_requests = {"pods": 1.0, **requests(pod)}
     return all(
         used + pod_requests[resource] <= allocatable
         for resource, (used, allocatable) in node_load.items()
@@ -131,7 +122,7 @@ def _fits(pod_requests: dict[str, float], node_load: dict[str, tuple[float, floa
 
 
 def _job_problems(
-    history: History, dead_nodes: tuple[str, ...], unschedulable_owners: dict[str, None]
+    history: History, dead_nodes: tuple[str, ...], unschedulable_owners: set[str]
 ) -> list[str]:
     """Describe the unfinished Jobs.
 
@@ -141,15 +132,9 @@ def _job_problems(
     problems = []
     stuck = _blocked_by_dead_nodes(history, dead_nodes)
     for job in history.of("batch/jobs").values():
-        conditions = (job.get("status") or {}).get("conditions") or ()
-        is_finished = any(
-            condition["type"] in ("Complete", "Failed") and condition["status"] == "True"
-            for condition in conditions
-        )
+        is_finished = has_condition(job, "Complete") or has_condition(job, "Failed")
         uid = job["metadata"]["uid"]
-        is_exempt = (
-            job["metadata"].get("deletionTimestamp") or uid in stuck or uid in unschedulable_owners
-        )
+        is_exempt = is_terminating(job) or uid in stuck or uid in unschedulable_owners
         if not is_finished and not is_exempt:
             succeeded = (job.get("status") or {}).get("succeeded", 0)
             completions = job["spec"].get("completions", 1)
@@ -166,16 +151,15 @@ def _endpoint_problems(history: History, dead_nodes: tuple[str, ...]) -> list[st
         selector = service["spec"].get("selector") or {}
         name = service["metadata"]["name"]
         namespace = service["metadata"]["namespace"]
-        if not selector or service["metadata"].get("deletionTimestamp"):
+        if not selector or is_terminating(service):
             continue
         pod_ips = sorted(
             pod["status"]["podIP"]
-            for pod in history.of("core/pods").values()
-            if pod["metadata"]["namespace"] == namespace
-            and selector.items() <= (pod["metadata"].get("labels") or {}).items()
-            and not pod["metadata"].get("deletionTimestamp")
+            for pod in history.within(PODS, namespace)
+            if selector.items() <= labels_of(pod).items()
+            and not is_terminating(pod)
             and node_of(pod) not in dead_nodes
-            and _is_ready(pod)
+            and has_condition(pod, "Ready")
         )
         endpoint_ips = _ready_addresses(history, name, namespace)
         if pod_ips != endpoint_ips:
@@ -186,10 +170,8 @@ def _endpoint_problems(history: History, dead_nodes: tuple[str, ...]) -> list[st
 def _ready_addresses(history: History, service_name: str, namespace: str) -> list[str]:
     """Return the sorted addresses of the ready endpoints in a Service's EndpointSlices."""
     addresses = []
-    for endpoint_slice in history.of("discovery.k8s.io/endpointslices").values():
-        meta = endpoint_slice["metadata"]
-        owner_name = (meta.get("labels") or {}).get("kubernetes.io/service-name")
-        if meta["namespace"] != namespace or owner_name != service_name:
+    for endpoint_slice in history.within("discovery.k8s.io/endpointslices", namespace):
+        if labels_of(endpoint_slice).get("kubernetes.io/service-name") != service_name:
             continue
         for endpoint in endpoint_slice.get("endpoints") or ():
             if (endpoint.get("conditions") or {}).get("ready"):
@@ -224,27 +206,8 @@ def _outlived_namespace(history: History) -> list[str]:
     return problems
 
 
-def _blocked_by_dead_nodes(history: History, dead_nodes: tuple[str, ...]) -> dict[str, None]:
+def _blocked_by_dead_nodes(history: History, dead_nodes: tuple[str, ...]) -> set[str]:
     """Collect the uids of owners, and the namespaces, that wait for a pod of a dead node."""
-    stuck: dict[str, None] = {}
-    dependents = [pod for pod in history.of("core/pods").values() if node_of(pod) in dead_nodes]
-    by_uid = {obj["metadata"]["uid"]: obj for obj in history.objects.values() if "metadata" in obj}
-    while dependents:
-        owners = []
-        for obj in dependents:
-            stuck[obj["metadata"].get("namespace", "")] = None
-            for owner in obj["metadata"].get("ownerReferences") or ():
-                if owner["uid"] not in stuck:
-                    stuck[owner["uid"]] = None
-                    if owner["uid"] in by_uid:
-                        owners.append(by_uid[owner["uid"]])
-        dependents = owners
-    stuck.pop("default", None)
-    return stuck
-
-
-def _is_ready(pod: Object) -> bool:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(
-        condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions
-    )
+    pods = [pod for pod in history.of(PODS).values() if node_of(pod) in dead_nodes]
+    namespaces = {pod["metadata"]["namespace"] for pod in pods} - {"default"}
+    return _owner_uids(history, pods) | namespaces

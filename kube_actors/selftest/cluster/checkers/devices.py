@@ -2,43 +2,34 @@
 run.
 """
 
-from kube_actors.invariants import Violations
+from collections.abc import Iterator
+
+from kube_actors.selftest.cluster.checkers.objects import PODS
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 CLAIMS = "resource.k8s.io/resourceclaims"
-PODS = "core/pods"
 
 
-class DevicesExclusive:
+def devices_exclusive(history: History, change: Change) -> Iterator[str]:
     """Checks ``devices-exclusive``: a device is allocated to one ResourceClaim at a time."""
-
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
-
-    def __call__(self, change: Change) -> None:
-        if change.resource != CLAIMS:
-            return
-        holders: dict[str, str] = {}
-        reserved_uids: set[str] = set()
-        for key, claim in self._history.of(CLAIMS).items():
-            reserved_uids.update(
-                consumer["uid"] for consumer in claim["status"].get("reservedFor", ())
-            )
-            for device in _devices(claim):
-                if holders.setdefault(device, key) != key:
-                    self._report(change, f"{device} is given to {holders[device]} and to {key}")
-        for key, pod in self._history.of(PODS).items():
-            is_running = "nodeName" in pod["spec"] and pod["status"]["phase"] == "Running"
-            if (
-                is_running
-                and "resourceClaims" in pod["spec"]
-                and pod["metadata"]["uid"] not in reserved_uids
-            ):
-                self._report(change, f"{key} runs, and no claim is reserved for it")
-
-    def _report(self, change: Change, text: str) -> None:
-        self._violations.report("devices-exclusive", f"at revision {change.revision} {text}")
+    if change.resource != CLAIMS:
+        return
+    when = f"at revision {change.revision}"
+    holders: dict[str, str] = {}
+    reserved_uids: set[str] = set()
+    for key, claim in history.of(CLAIMS).items():
+        reserved_uids.update(consumer["uid"] for consumer in claim["status"].get("reservedFor", ()))
+        for device in _devices(claim):
+            if holders.setdefault(device, key) != key:
+                yield f"{when} {device} is given to {holders[device]} and to {key}"
+    for key, pod in history.of(PODS).items():
+        is_running = "nodeName" in pod["spec"] and pod["status"]["phase"] == "Running"
+        if (
+            is_running
+            and "resourceClaims" in pod["spec"]
+            and pod["metadata"]["uid"] not in reserved_uids
+        ):
+            yield f"{when} {key} runs, and no claim is reserved for it"
 
 
 def _devices(claim: Object) -> list[str]:

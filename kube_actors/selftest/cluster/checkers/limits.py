@@ -1,27 +1,30 @@
 """Checkers of limits: of rollouts, Jobs, bindings, node load and Service addresses.
 
-They are pure listeners of the history. Where a controller may act on a stale view, the highest
-recent limit counts.
+Where a controller may act on a stale view, the highest recent limit counts.
 """
 
 import math
 from collections import defaultdict, deque
+from collections.abc import Iterator
 from typing import Any
 
-from kube_actors.api import parse_quantity
-from kube_actors.invariants import Violations
+from kube_actors.selftest.cluster.checkers.objects import (
+    PODS,
+    active_pods,
+    bound_to,
+    is_terminating,
+    load,
+    node_of,
+)
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 JOBS = "batch/jobs"
 SERVICES = "core/services"
-NODES = "core/nodes"
-PODS = "core/pods"
 REPLICA_SETS = "apps/replicasets"
 DEPLOYMENTS = "apps/deployments"
 DESIRED = "deployment.kubernetes.io/desired-replicas"
 STALE_REVISIONS = 200
 """The greatest age, in store revisions, of a view on which a controller may act."""
-_TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
 class RecentValues:
@@ -54,12 +57,10 @@ class RolloutSurge:
     pod, and later deletes the extra one.
     """
 
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
+    def __init__(self) -> None:
         self._recent_limits = RecentValues()
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         """Record a Deployment's pod limit, or check it if one of its ReplicaSets has grown."""
         obj = change.object
         if obj is None:
@@ -70,30 +71,22 @@ class RolloutSurge:
             before = change.before if change.before and _uid(change.before) == _uid(obj) else None
             self._recent_limits.record(_uid(obj), change.revision, _replicas(obj))
             if _replicas(obj) > (0 if before is None else _replicas(before)):
-                self._check_replica_set(change, obj)
+                yield from self._check(history, change, obj)
 
-    def _check_replica_set(self, change: Change, replica_set: Object) -> None:
+    def _check(self, history: History, change: Change, replica_set: Object) -> Iterator[str]:
         """Report a scale-up that takes a Deployment's ReplicaSets above replicas plus maxSurge."""
-        owner = _controller(replica_set)
         # A ReplicaSet that a stale controller creates for a deleted Deployment is garbage.
-        if all(
-            _uid(deployment) != owner.get("uid")
-            for deployment in self._history.of(DEPLOYMENTS).values()
-        ):
+        if (deployment := _owner(history, DEPLOYMENTS, replica_set)) is None:
             return
-        total = sum(
-            _replicas(other)
-            for other in self._history.of(REPLICA_SETS).values()
-            if _controller(other).get("uid") == owner["uid"]
-        )
+        owner = deployment["metadata"]
+        total = sum(map(_replicas, _replica_sets(history, deployment)))
         limit = self._recent_limits.most(owner["uid"], change.revision)
         if total > limit:
-            text = (
+            yield (
                 f"{change.key} was scaled to {_replicas(replica_set)} at revision "
                 f"{change.revision}: the ReplicaSets of {owner['name']} want {total} pods "
                 f"together, but the limit is {limit}"
             )
-            self._violations.report("rollout-surge", text)
 
 
 class RolloutAvailability:
@@ -104,38 +97,34 @@ class RolloutAvailability:
     being scaled follows proportions instead, and is not checked.
     """
 
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
+    def __init__(self) -> None:
         self._available, self._min_available = RecentValues(), RecentValues()
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         obj = change.object
         if change.resource == DEPLOYMENTS and obj is not None:
             self._min_available.record(_uid(obj), change.revision, _min_available(obj))
         elif change.resource == REPLICA_SETS and obj is not None:
             if change.before is not None and _uid(change.before) == _uid(obj):
-                self._check(change, change.before, obj)
+                yield from self._check(history, change, change.before, obj)
             available = int((obj.get("status") or {}).get("availableReplicas") or 0)
             self._available.record(_uid(obj), change.revision, available)
 
-    def _check(self, change: Change, before: Object, after: Object) -> None:
+    def _check(
+        self, history: History, change: Change, before: Object, after: Object
+    ) -> Iterator[str]:
         """Report a ReplicaSet scale-down that leaves its Deployment too few available pods.
 
         Unavailable pods are assumed to be removed first, so removing only those is always allowed.
         """
         old_replicas = _replicas(before)
         new_replicas = _replicas(after)
-        deployment = self._owning_deployment(after)
-        if (
-            new_replicas >= old_replicas
-            or deployment is None
-            or deployment["metadata"].get("deletionTimestamp")
-        ):
+        deployment = _owner(history, DEPLOYMENTS, after)
+        if new_replicas >= old_replicas or deployment is None or is_terminating(deployment):
             return
         if (deployment["spec"].get("strategy") or {}).get("type") == "Recreate":
             return
-        replica_sets = self._replica_sets(deployment)
+        replica_sets = _replica_sets(history, deployment)
         desired = str(deployment["spec"].get("replicas", 1))
         if any(
             _annotation(obj, DESIRED) not in ("", desired) for obj in (*replica_sets, before, after)
@@ -151,62 +140,38 @@ class RolloutAvailability:
         available_removed = max(0, old_replicas - new_replicas - unavailable)
         if available_removed and total - available_removed < min_available:
             name = deployment["metadata"]["name"]
-            text = (
+            yield (
                 f"{change.key} went from {old_replicas} to {new_replicas}"
                 f" at revision {change.revision}: {total} pods"
                 f" of {name} were available, {min_available:g} must stay"
             )
-            self._violations.report("rollout-availability", text)
-
-    def _owning_deployment(self, obj: Object) -> Object | None:
-        """Return the Deployment that owns ``obj``, or None if none with the owner's UID exists."""
-        meta = obj["metadata"]
-        for owner in meta.get("ownerReferences") or ():
-            if owner["kind"] == "Deployment":
-                key = f"/registry/{DEPLOYMENTS}/{meta['namespace']}/{owner['name']}"
-                deployment = self._history.objects.get(key)
-                if deployment is not None and deployment["metadata"]["uid"] == owner["uid"]:
-                    return deployment
-        return None
-
-    def _replica_sets(self, deployment: Object) -> list[Object]:
-        uid = deployment["metadata"]["uid"]
-        return [
-            obj
-            for obj in self._history.of(REPLICA_SETS).values()
-            if any(owner["uid"] == uid for owner in obj["metadata"].get("ownerReferences") or ())
-        ]
 
 
 class BoundOnce:
     """Checks ``pod-bound-once``."""
 
-    def __init__(self, violations: Violations) -> None:
-        self._violations = violations
+    def __init__(self) -> None:
         self._nodes: dict[str, str] = {}
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         if change.resource != PODS or change.object is None:
             return
-        node = (change.object.get("spec") or {}).get("nodeName")
+        node = node_of(change.object)
         if not node:
             return
         uid = change.object["metadata"]["uid"]
         first_node = self._nodes.setdefault(uid, node)
         if first_node != node:
-            text = f"{change.key} was on {first_node} and is on {node} since {change.revision}"
-            self._violations.report("pod-bound-once", text)
+            yield f"{change.key} was on {first_node} and is on {node} since {change.revision}"
 
 
 class JobParallelism:
     """Checks ``job-parallelism`` when a Job creates a pod."""
 
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
+    def __init__(self) -> None:
         self._recent_limits = RecentValues()
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         obj = change.object
         if obj is None:
             return
@@ -214,16 +179,15 @@ class JobParallelism:
             parallelism = int((obj.get("spec") or {}).get("parallelism", 1))
             self._recent_limits.record(_uid(obj), change.revision, parallelism)
         elif change.resource == PODS and change.before is None:
-            self._check(change, obj)
+            yield from self._check(history, change, obj)
 
-    def _check(self, change: Change, pod: Object) -> None:
+    def _check(self, history: History, change: Change, pod: Object) -> Iterator[str]:
         """Report a new pod that exceeds its Job's parallelism or remaining completions."""
-        owner = _controller(pod)
-        namespace = pod["metadata"]["namespace"]
-        job = self._history.objects.get(f"/registry/{JOBS}/{namespace}/{owner.get('name')}")
-        if owner.get("kind") != "Job" or job is None or _uid(job) != owner["uid"]:
+        if (job := _owner(history, JOBS, pod)) is None:
             return
-        active = len(_active_pods(self._history, owner["uid"]))
+        owner = job["metadata"]
+        pods = active_pods(history, owner["namespace"])
+        active = sum(_controller(other).get("uid") == owner["uid"] for other in pods)
         limit = self._recent_limits.most(owner["uid"], change.revision)
         completions = job["spec"].get("completions")
         succeeded = int((job.get("status") or {}).get("succeeded") or 0)
@@ -231,20 +195,18 @@ class JobParallelism:
             f"{change.key} is pod {active} of job {owner['name']} at revision {change.revision}"
         )
         if active > limit:
-            self._violations.report("job-parallelism", f"{context}, {limit} may run at a time")
+            yield f"{context}, {limit} may run at a time"
         elif completions is not None and active + succeeded > completions:
-            text = f"{context}: {succeeded} have succeeded, {completions} are wanted"
-            self._violations.report("job-parallelism", text)
+            yield f"{context}: {succeeded} have succeeded, {completions} are wanted"
 
 
 class ServiceAddresses:
     """Checks ``service-address-unique`` whenever a Service has an address."""
 
-    def __init__(self, violations: Violations) -> None:
-        self._violations = violations
+    def __init__(self) -> None:
         self._holders: dict[str, str] = {}
 
-    def __call__(self, change: Change) -> None:
+    def __call__(self, history: History, change: Change) -> Iterator[str]:
         if change.resource != SERVICES:
             return
         for ip in _addresses(change.before):
@@ -253,63 +215,23 @@ class ServiceAddresses:
         for ip in _addresses(change.object):
             holder = self._holders.setdefault(ip, change.key)
             if holder != change.key:
-                text = f"{change.key} has {ip} since revision {change.revision}, as {holder} has"
-                self._violations.report("service-address-unique", text)
+                yield f"{change.key} has {ip} since revision {change.revision}, as {holder} has"
 
 
-class NodeLoad:
+def node_load(history: History, change: Change) -> Iterator[str]:
     """Checks ``node-not-overcommitted`` when a pod is bound.
 
     Pods that were created with a node count towards its load, but their binding is not checked.
     """
-
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
-
-    def __call__(self, change: Change) -> None:
-        if change.resource != PODS or change.object is None or change.before is None:
-            return
-        name = node_of(change.object)
-        if not name or node_of(change.before):
-            return
-        node = self._history.objects.get(f"/registry/{NODES}/-/{name}")
-        if node is None:
-            return
-        for resource, (requested, allocatable) in load(self._history, node).items():
-            if requested > allocatable:
-                text = (
-                    f"{change.key} was bound at revision {change.revision}: the pods of {name} ask"
-                    f" for {requested:g} {resource}, it has {allocatable:g}"
-                )
-                self._violations.report("node-not-overcommitted", text)
-
-
-def load(history: History, node: Object) -> dict[str, tuple[float, float]]:
-    """Return a node's requested and allocatable resources; CPU is in cores."""
-    allocatable = (node.get("status") or {}).get("allocatable") or {}
+    if (node := bound_to(history, change)) is None:
+        return
     name = node["metadata"]["name"]
-    pods = [
-        pod for pod in history.of(PODS).values() if node_of(pod) == name and not is_terminal(pod)
-    ]
-    requested: dict[str, float] = {"pods": len(pods)}
-    for pod in pods:
-        for resource, amount in requests(pod).items():
-            requested[resource] = requested.get(resource, 0.0) + amount
-    return {
-        resource: (round(amount, 6), quantity_value(allocatable[resource]))
-        for resource, amount in requested.items()
-        if resource in allocatable
-    }
-
-
-def requests(pod: Object) -> dict[str, float]:
-    """Return the sum of a pod's container requests, by resource."""
-    requested: dict[str, float] = {}
-    for container in pod["spec"]["containers"]:
-        for resource, text in ((container.get("resources") or {}).get("requests") or {}).items():
-            requested[resource] = requested.get(resource, 0.0) + quantity_value(text)
-    return requested
+    for resource, (requested, allocatable) in load(history, node).items():
+        if requested > allocatable:
+            yield (
+                f"{change.key} was bound at revision {change.revision}: the pods of {name} ask"
+                f" for {requested:g} {resource}, it has {allocatable:g}"
+            )
 
 
 def max_pods(deployment: Object) -> int:
@@ -348,41 +270,26 @@ def _annotation(obj: Object, name: str) -> str:
     return str((obj["metadata"].get("annotations") or {}).get(name, ""))
 
 
-def node_of(pod: Object) -> str:
-    """Return the name of a pod's node, or an empty string if the pod is unbound."""
-    return str((pod.get("spec") or {}).get("nodeName") or "")
-
-
-def _active_pods(history: History, uid: str) -> list[Object]:
-    """Collect an owner's active pods: neither finished nor terminating."""
-    return [
-        pod
-        for pod in history.of(PODS).values()
-        if _controller(pod).get("uid") == uid
-        and not pod["metadata"].get("deletionTimestamp")
-        and not is_terminal(pod)
-    ]
-
-
-def is_terminal(pod: Object) -> bool:
-    """Return True if a pod is in a terminal phase."""
-    return (pod.get("status") or {}).get("phase") in _TERMINAL_PHASES
-
-
 def _controller(obj: Object) -> dict[str, Any]:
     owners = obj["metadata"].get("ownerReferences") or ()
     return next((owner for owner in owners if owner.get("controller")), {})
+
+
+def _owner(history: History, resource: str, obj: Object) -> Object | None:
+    """Return the controller of ``obj``, if it is of this resource and still exists."""
+    uid = _controller(obj).get("uid")
+    return next((owner for owner in history.of(resource).values() if _uid(owner) == uid), None)
+
+
+def _replica_sets(history: History, deployment: Object) -> list[Object]:
+    uid = _uid(deployment)
+    return [obj for obj in history.of(REPLICA_SETS).values() if _controller(obj).get("uid") == uid]
 
 
 def _addresses(service: Object | None) -> list[str]:
     spec = (service or {}).get("spec") or {}
     cluster_ips = spec.get("clusterIPs") or [spec.get("clusterIP")]
     return [ip for ip in cluster_ips if ip and ip != "None"]
-
-
-def quantity_value(text: Any) -> float:
-    """Return a quantity as a number; CPU is in cores."""
-    return float(parse_quantity(text).milli()) / 1000
 
 
 def _replicas(obj: Object) -> int:

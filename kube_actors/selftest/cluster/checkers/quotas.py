@@ -4,8 +4,14 @@ It covers object counts and CPU requests. A terminating pod counts until its gra
 which the history does not show.
 """
 
-from kube_actors.invariants import Violations
-from kube_actors.selftest.cluster.checkers.limits import is_terminal, quantity_value, requests
+from collections.abc import Iterator
+
+from kube_actors.selftest.cluster.checkers.objects import (
+    active_pods,
+    is_terminating,
+    quantity_value,
+    requests,
+)
 from kube_actors.selftest.cluster.history import Change, History, Object
 
 QUOTAS = "core/resourcequotas"
@@ -13,44 +19,35 @@ _COUNT = "count/"
 _CPU_REQUESTS = "requests.cpu"
 
 
-class QuotaKept:
+def quota_kept(history: History, change: Change) -> Iterator[str]:
     """Checks ``quota-kept`` when an object is created.
 
     The limits are those in the quota's status. A quota that was lowered may be exceeded, but then
     nothing may be created.
     """
+    if change.object is None or change.before is not None:
+        return
+    namespace = (change.object.get("metadata") or {}).get("namespace", "")
+    for quota in history.within(QUOTAS, namespace):
+        yield from _exceeded(history, change, quota)
 
-    def __init__(self, history: History, violations: Violations) -> None:
-        self._history = history
-        self._violations = violations
 
-    def __call__(self, change: Change) -> None:
-        if change.object is None or change.before is not None:
-            return
-        namespace = (change.object.get("metadata") or {}).get("namespace")
-        if not namespace:
-            return
-        for quota in self._history.of(QUOTAS).values():
-            if quota["metadata"]["namespace"] == namespace:
-                self._check(change, quota)
+def _exceeded(history: History, change: Change, quota: Object) -> Iterator[str]:
+    """Report each limit of ``quota`` that a new object exceeds.
 
-    def _check(self, change: Change, quota: Object) -> None:
-        """Report each limit of ``quota`` that a new object exceeds.
-
-        Limits without a usage in the status are skipped.
-        """
-        status = quota.get("status") or {}
-        for limit, amount in (status.get("hard") or {}).items():
-            if limit not in (status.get("used") or {}) or not _applies_to(limit, change.resource):
-                continue
-            usage = _actual_usage(self._history, quota, limit)
-            hard_limit = quantity_value(amount)
-            if usage > hard_limit:
-                text = (
-                    f"{change.key} was made at revision {change.revision}: there is {usage:g} of"
-                    f" {limit}, {quota['metadata']['name']} allows {hard_limit:g}"
-                )
-                self._violations.report("quota-kept", text)
+    Limits without a usage in the status are skipped.
+    """
+    status = quota.get("status") or {}
+    for limit, amount in (status.get("hard") or {}).items():
+        if limit not in (status.get("used") or {}) or not _applies_to(limit, change.resource):
+            continue
+        usage = _actual_usage(history, quota, limit)
+        hard_limit = quantity_value(amount)
+        if usage > hard_limit:
+            yield (
+                f"{change.key} was made at revision {change.revision}: there is {usage:g} of"
+                f" {limit}, {quota['metadata']['name']} allows {hard_limit:g}"
+            )
 
 
 def miscounted_quotas(history: History) -> list[str]:
@@ -66,7 +63,7 @@ def miscounted_quotas(history: History) -> list[str]:
             used = (status.get("used") or {}).get(limit)
             usage = _actual_usage(history, quota, limit)
             has_terminating_pods = limit == _CPU_REQUESTS and any(
-                map(_is_terminating, history.of("core/pods").values())
+                map(is_terminating, history.of("core/pods").values())
             )
             if used is None or (quantity_value(used) != usage and not has_terminating_pods):
                 problems.append(f"{key} counts {used} of {limit}, there is {usage:g}")
@@ -93,15 +90,6 @@ def _actual_usage(history: History, quota: Object, limit: str) -> float:
     The result is an object count, or the CPU cores that active pods request.
     """
     namespace = quota["metadata"]["namespace"]
-    resource = "core/pods" if limit == _CPU_REQUESTS else _counted_resource(limit)
-    objects = [
-        obj for obj in history.of(resource).values() if obj["metadata"]["namespace"] == namespace
-    ]
     if limit != _CPU_REQUESTS:
-        return float(len(objects))
-    active_pods = [pod for pod in objects if not is_terminal(pod) and not _is_terminating(pod)]
-    return round(sum(requests(pod).get("cpu", 0.0) for pod in active_pods), 6)
-
-
-def _is_terminating(obj: Object) -> bool:
-    return bool(obj["metadata"].get("deletionTimestamp"))
+        return float(len(history.within(_counted_resource(limit), namespace)))
+    return round(sum(requests(pod).get("cpu", 0.0) for pod in active_pods(history, namespace)), 6)

@@ -1,6 +1,6 @@
 """Workload that fills a namespace to its ResourceQuota, deletes objects and changes the quota.
 
-Clients on different apiservers race for the last free unit. ``QuotaKept`` checks the result.
+Clients on different apiservers race for the last free unit. ``quota_kept`` checks the result.
 """
 
 from random import Random

@@ -1,6 +1,6 @@
 """Workload of server-side appliers that share one object, vary their fields and never force.
 
-``AppliedFieldsKept`` checks the result.
+``applied_fields_kept`` checks the result.
 """
 
 from random import Random
