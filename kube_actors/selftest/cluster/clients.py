@@ -3,19 +3,16 @@
 Each uses one apiserver, so that the servers are compared. Rejected requests are not recorded.
 """
 
-from collections.abc import AsyncGenerator, Iterable
-from contextlib import asynccontextmanager
 from random import Random
 from typing import Any
 
 import anyio
 import orjson
 
-from kube_actors.actor import ActorError, ActorSystem, Overloaded, Unreachable
+from kube_actors.actor import ActorError, Overloaded, Unreachable
 from kube_actors.api import StatusError
 from kube_actors.checkers.linearizability import Event
 from kube_actors.client import ApiRequest, Client
-from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker
 from kube_actors.selftest.cluster.history import History, Object
@@ -24,16 +21,6 @@ from kube_actors.selftest.harness import LoggedNetwork
 REGISTERS = 3
 NAMESPACE = "default"
 _DEFINITE_FAILURE_CODES = (409, 404, 422, 429, 503)
-
-
-@asynccontextmanager
-async def open_client(
-    system: ActorSystem, client_name: str, apiservers: Iterable[int]
-) -> AsyncGenerator[Client, None]:
-    """Yield a client with its own actor."""
-    async with system.client(client_name) as actor:
-        servers = tuple(f"apiserver/{number}" for number in apiservers)
-        yield Client(actor, servers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
 
 
 class Acknowledged:
@@ -85,7 +72,8 @@ class Acknowledged:
 class Registers:
     """Clients that write, read and swap a few registers; ``events`` is their history."""
 
-    def __init__(self, network: LoggedNetwork) -> None:
+    def __init__(self, network: LoggedNetwork, acked: Acknowledged) -> None:
+        self._acked = acked
         self.events: list[Event] = []
         self._network = network
         self._last_value = 0
@@ -95,9 +83,7 @@ class Registers:
         self._record_event(f"maker.{name}", "invoke", "write", 0, name)
         self._record_event(f"maker.{name}", "ok", "write", 0, name)
 
-    async def use(
-        self, client: Client, client_name: str, draw: Random, acked: Acknowledged
-    ) -> None:
+    async def use(self, client: Client, number: int, draw: Random) -> None:
         """Run one client of the registers until cancelled."""
         last_read: dict[str, Object] = {}
         request_number = 0
@@ -105,14 +91,14 @@ class Registers:
             await anyio.sleep(draw.uniform(0.05, 0.6))
             request_number += 1
             name = f"register-{draw.randrange(REGISTERS)}"
-            process = f"{client_name}.{request_number}"
+            process = f"{client.actor.address}.{request_number}"
             choice = draw.random()
             if choice < 0.4:
                 last_read[name] = await self._read(client, process, name) or last_read.get(name, {})
             elif choice < 0.7 or not last_read.get(name):
-                await self._write(client, process, name, None, acked)
+                await self._write(client, process, name, None)
             else:
-                await self._write(client, process, name, last_read.pop(name), acked)
+                await self._write(client, process, name, last_read.pop(name))
 
     async def _read(self, client: Client, process: str, name: str) -> Object | None:
         """Read a register and record the operation; return its ConfigMap, or None on failure."""
@@ -130,9 +116,7 @@ class Registers:
         self._record_event(process, "ok", "read", int(configmap["data"]["value"]), name)
         return configmap
 
-    async def _write(
-        self, client: Client, process: str, name: str, old: Object | None, acked: Acknowledged
-    ) -> None:
+    async def _write(self, client: Client, process: str, name: str, old: Object | None) -> None:
         """Write unconditionally, or compare-and-swap against ``old``."""
         self._last_value += 1
         new_value = self._last_value
@@ -147,7 +131,7 @@ class Registers:
         outcome = "ok"
         try:
             response = await client.update(configmap)
-            acked.note(process, "core/configmaps", response)
+            self._acked.note(process, "core/configmaps", response)
         except StatusError as error:
             outcome = "fail" if error.code in _DEFINITE_FAILURE_CODES else "info"
         except (Unreachable, Overloaded):
@@ -167,16 +151,16 @@ class Registers:
 
 def register(name: str, value: int) -> Object:
     """Return the ConfigMap of a register."""
-    meta: Object = {"name": name, "namespace": NAMESPACE}
-    return {
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": meta,
-        "data": {"value": str(value)},
-    }
+    return core_object("ConfigMap", name, data={"value": str(value)})
 
 
-async def watch_forever(client: Client, kind: str, checker: WatchChecker) -> None:
+def core_object(kind: str, name: str, namespace: str = NAMESPACE, **fields: Any) -> Object:
+    """Return an object of the core API group."""
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
+
+
+async def watch_forever(kind: str, checker: WatchChecker, client: Client, *_: object) -> None:
     """List and watch one resource until cancelled, going on where the last watch ended."""
     revision = ""
     while True:

@@ -10,6 +10,7 @@ import orjson
 from kube_actors.actor import ActorError, Blob
 from kube_actors.client import ApiRequest, Client
 from kube_actors.invariants import Violations
+from kube_actors.selftest.cluster.clients import core_object
 from kube_actors.selftest.cluster.faults import ClusterInjector
 
 POLL_S = 0.5
@@ -20,7 +21,7 @@ PATH = "/api/v1/namespaces/default/configmaps"
 
 
 async def probe(
-    client: Client, master: int, injector: ClusterInjector, violations: Violations
+    injector: ClusterInjector, violations: Violations, client: Client, master: int, *_: object
 ) -> None:
     """Keep reading and writing at one apiserver; check it while it has no majority."""
     quorum_lost_s = -1.0
@@ -37,8 +38,7 @@ async def probe(
             continue
         started_s = anyio.current_time()
         write_count += 1
-        meta = {"name": f"probe-{master}-{write_count}", "namespace": "default"}
-        body = Blob(orjson.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta}))
+        body = Blob(orjson.dumps(core_object("ConfigMap", f"probe-{master}-{write_count}")))
         read_status = await _status(client, ApiRequest("GET", PATH))
         write_status = await _status(client, ApiRequest("POST", PATH, body=body))
         elapsed_s = anyio.current_time() - started_s

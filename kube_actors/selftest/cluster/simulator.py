@@ -6,8 +6,8 @@ violation too. A seed gives the same bytes on one backend; asyncio and trio inte
 """
 
 import math
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from functools import partial
 from random import Random
 
@@ -18,7 +18,7 @@ from kube_actors.actor import ActorSystem, Clock
 from kube_actors.campaign import Recording
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.client import Client
-from kube_actors.cluster import Cluster, NodeSpec, Timings
+from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER, Cluster, NodeSpec, Timings
 from kube_actors.cluster.protocol import STORE_INVARIANTS
 from kube_actors.consensus import Node, Protocol
 from kube_actors.faults import Evidence, Schedule
@@ -34,7 +34,6 @@ from kube_actors.selftest.cluster.clients import (
     REGISTERS,
     Acknowledged,
     Registers,
-    open_client,
     register,
     watch_forever,
 )
@@ -65,6 +64,8 @@ WATCHED = (("pods", "core/pods"), ("configmaps", "core/configmaps"))
 
 Part = Callable[["ClusterSimulation"], Awaitable[None]]
 """A test's own coroutine function that runs inside a simulation."""
+_Workload = Callable[[Client, int, Random], Awaitable[None]]
+"""The requests of one client, given its number and its own random numbers."""
 
 
 @frozen
@@ -153,7 +154,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             gc_checker,
         ]
         self.acknowledged = Acknowledged(self.history, self.violations)
-        self.registers = Registers(self.network)
+        self.registers = Registers(self.network, self.acknowledged)
         self.watches: list[WatchChecker] = []
         self.dead: tuple[str, ...] = ()
         self._random = Random(f"{seed}/world")
@@ -207,12 +208,19 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         forked._fork_point = ForkPoint(at_step, then, schedule)
         return forked
 
-    def client(self, client_name: str, apiserver: int = 0) -> AbstractAsyncContextManager[Client]:
-        """Return a context manager for a client of one apiserver, or of any (0)."""
-        masters = self.plan.shape.masters
-        return open_client(
-            self.system, client_name, (apiserver,) if apiserver else range(1, masters + 1)
-        )
+    @asynccontextmanager
+    async def client(self, client_name: str, apiserver: int = 0) -> AsyncIterator[Client]:
+        """Yield a client with its own actor, of one apiserver or of any (0)."""
+        numbers = (apiserver,) if apiserver else range(1, self.plan.shape.masters + 1)
+        async with self.system.client(client_name) as actor:
+            servers = tuple(f"apiserver/{number}" for number in numbers)
+            yield Client(actor, servers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
+
+    async def run_clients(self, role: str, count: int, workload: _Workload) -> None:
+        """Run ``count`` clients, each through the apiserver with its number."""
+        async with anyio.create_task_group() as clients:
+            for number in range(1, count + 1):
+                clients.start_soon(self._run_client, role, number, workload)
 
     # The phases of a run.
 
@@ -272,7 +280,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         for part in self.plan.setup:
             await part(self)
         for position, part in enumerate(self.plan.parts):
-            self.tasks.start_soon(self._run_part, part, name=f"part {position}")
+            self.tasks.start_soon(part, self, name=f"part {position}")
 
     async def recover(self) -> None:
         """Heal every fault but the permanent ones, and wait for convergence."""
@@ -315,26 +323,13 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
                     name = f"client/watch-{kind}-{number}"
                     checker = WatchChecker(name, resource, self.history, self.violations)
                     self.watches.append(checker)
-                    self.tasks.start_soon(
-                        self._run_client,
-                        name,
-                        number,
-                        partial(watch_forever, kind=kind, checker=checker),
-                    )
+                    watch = partial(watch_forever, kind, checker)
+                    self.tasks.start_soon(self._run_client, f"watch-{kind}", number, watch)
                 if self.plan.registers:
-                    client_name = f"client/register-{number}"
-                    workload = partial(
-                        self.registers.use,
-                        client_name=client_name,
-                        draw=Random(f"{self.seed}/{client_name}"),
-                        acked=self.acknowledged,
-                    )
-                    users.start_soon(self._run_client, client_name, number, workload)
+                    users.start_soon(self._run_client, "register", number, self.registers.use)
                 if self.plan.read_only_probe:
-                    run_probe = partial(
-                        probe, master=number, injector=injector, violations=self.violations
-                    )
-                    users.start_soon(self._run_client, f"client/probe-{number}", number, run_probe)
+                    run_probe = partial(probe, injector, self.violations)
+                    users.start_soon(self._run_client, "probe", number, run_probe)
             for number in range(1, self.plan.users + 1):
                 users.start_soon(self._run_workload, number)
             await injector.run()
@@ -363,11 +358,10 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             )
             await user.run()
 
-    async def _run_client(
-        self, client_name: str, apiserver: int, workload: Callable[[Client], Awaitable[None]]
-    ) -> None:
-        async with self.client(client_name, apiserver) as client:
-            await workload(client)
+    async def _run_client(self, role: str, number: int, workload: _Workload) -> None:
+        name = f"client/{role}-{number}"
+        async with self.client(name, number) as client:
+            await workload(client, number, Random(f"{self.seed}/{name}"))
 
     async def _await_fork(self, injector: ClusterInjector) -> None:
         """Wait for the fork point. Every run waits, so that a fork and its origin are alike."""
@@ -380,9 +374,6 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             injector.replace(entries_of(fork_point.schedule, "cluster", self.plan.shape))
         if fork_point.then is not None:
             await fork_point.then(self)
-
-    async def _run_part(self, part: Part) -> None:
-        await part(self)
 
     def settle(self, *, final: bool = False) -> None:
         """Run the checks for which the history is complete."""

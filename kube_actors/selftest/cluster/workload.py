@@ -14,7 +14,7 @@ from kube_actors.api import Propagation, StatusError, UnknownKind
 from kube_actors.client import Client
 from kube_actors.node.runtimes.simulated import ANNOTATION_PREFIX
 from kube_actors.selftest.cluster.checkers import DEFINITIONS
-from kube_actors.selftest.cluster.clients import NAMESPACE, Acknowledged
+from kube_actors.selftest.cluster.clients import NAMESPACE, Acknowledged, core_object
 from kube_actors.selftest.cluster.history import Object
 
 DEPLOYMENTS = 4
@@ -163,8 +163,7 @@ class Workload:
         name = "space-" + self._random_suffix(SPACES)
         namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
         await self._create("core/namespaces", namespace)
-        meta = {"name": "content", "namespace": name}
-        configmap = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": {"a": "b"}}
+        configmap = core_object("ConfigMap", "content", name, data={"a": "b"})
         await self._create("core/configmaps", configmap)
 
     async def _delete_namespace(self) -> None:
@@ -257,5 +256,4 @@ def job(name: str, completions: int, run_s: float) -> Object:
 def service(name: str) -> Object:
     """Return a Service on port 80 for the pods of the Deployment of that name."""
     spec = {"selector": {"app": name}, "ports": [{"port": 80}]}
-    meta = {"name": name, "namespace": NAMESPACE}
-    return {"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": spec}
+    return core_object("Service", name, spec=spec)

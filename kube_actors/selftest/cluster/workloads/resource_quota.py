@@ -10,6 +10,7 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
+from kube_actors.selftest.cluster.clients import core_object
 from kube_actors.selftest.cluster.history import Object
 from kube_actors.selftest.cluster.simulator import ClusterSimulation
 
@@ -23,23 +24,15 @@ _QUOTA_MAX = 7
 
 async def exhaust_resource_quota(simulation: ClusterSimulation) -> None:
     """Run all clients until cancelled."""
-    async with anyio.create_task_group() as clients:
-        for number in range(1, HOARDERS + 1):
-            clients.start_soon(_run_client, simulation, number)
+    await simulation.run_clients("hoarder", HOARDERS, _consume_quota)
 
 
-async def _run_client(simulation: ClusterSimulation, number: int) -> None:
-    client_name = f"client/hoarder-{number}"
-    async with simulation.client(client_name, number) as client:
-        await _consume_quota(client, f"h{number}", Random(f"{simulation.seed}/{client_name}"))
-
-
-async def _consume_quota(client: Client, client_name: str, random: Random) -> None:
+async def _consume_quota(client: Client, number: int, random: Random) -> None:
     """Make one random change per period until cancelled; the first creates namespace and quota."""
     choice = 1.0
     while True:
         try:
-            await _step(client, f"{client_name}-{random.randrange(_NAME_COUNT)}", choice, random)
+            await _step(client, f"h{number}-{random.randrange(_NAME_COUNT)}", choice, random)
         except (StatusError, ActorError):
             # The quota is full, the name is taken, or a fault interfered.
             pass
@@ -51,9 +44,9 @@ async def _consume_quota(client: Client, client_name: str, random: Random) -> No
 async def _step(client: Client, name: str, choice: float, random: Random) -> None:
     """Change a ConfigMap, a pod or the quota itself, as ``choice`` (0 to 1) selects."""
     hard = {"count/configmaps": str(random.randint(_QUOTA_MIN, _QUOTA_MAX)), "requests.cpu": "1"}
-    quota = _object("ResourceQuota", "limits", spec={"hard": hard})
+    quota = core_object("ResourceQuota", "limits", SPACE, spec={"hard": hard})
     if choice < 0.5:
-        await client.create(_object("ConfigMap", name))
+        await client.create(core_object("ConfigMap", name, SPACE))
     elif choice < 0.65:
         await client.create(_pod(name, random.choice((200, 400, 600))))
     elif choice < 0.8:
@@ -69,12 +62,7 @@ async def _step(client: Client, name: str, choice: float, random: Random) -> Non
         await client.create(quota)
 
 
-def _object(kind: str, name: str, **fields: Object) -> Object:
-    metadata = {"name": name, "namespace": SPACE}
-    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
-
-
 def _pod(name: str, cpu_m: int) -> Object:
     resources = {"requests": {"cpu": f"{cpu_m}m"}}
     container = {"name": "c", "image": "any", "resources": resources}
-    return _object("Pod", name, spec={"containers": [container]})
+    return core_object("Pod", name, SPACE, spec={"containers": [container]})

@@ -19,19 +19,12 @@ _VALUES = "xyz"
 
 async def apply_concurrently(simulation: ClusterSimulation) -> None:
     """Run the appliers, each through its own apiserver, until cancelled."""
-    async with anyio.create_task_group() as appliers:
-        for number in range(1, APPLIERS + 1):
-            appliers.start_soon(_run_client, simulation, number)
+    await simulation.run_clients("applier", APPLIERS, _apply)
 
 
-async def _run_client(simulation: ClusterSimulation, number: int) -> None:
-    client_name = f"client/applier-{number}"
-    async with simulation.client(client_name, number) as client:
-        await _apply(client, f"applier-{number}", Random(f"{simulation.seed}/{client_name}"))
-
-
-async def _apply(client: Client, manager: str, random: Random) -> None:
-    """Keep applying up to two random fields of the shared ConfigMap, as ``manager``."""
+async def _apply(client: Client, number: int, random: Random) -> None:
+    """Keep applying up to two random fields of the shared ConfigMap, as a manager of its own."""
+    manager = f"applier-{number}"
     while True:
         await anyio.sleep(random.uniform(0.05, 0.4))
         names = random.sample(_FIELDS, random.randint(0, 2))
