@@ -5,6 +5,7 @@ it never removes a member that the rest depend on.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from functools import partial
 
 import anyio
@@ -16,7 +17,6 @@ from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.history import History
 from kube_actors.store import (
     AlarmKind,
-    MemberInfo,
     SavedSnapshot,
     StoreClient,
     decode_saved,
@@ -80,29 +80,34 @@ class Operator:
         if isinstance(operation, faults.Compact):
             self.start(partial(self.compact, operation.keep))
         for slot in slots:
-            match operation:
-                case faults.TransferLeader():
-                    self.start(partial(self._move_leader, slot))
-                case faults.Defragment():
-                    self.start(partial(self._defragment, slot))
-                case faults.SaveSnapshot():
-                    self.start(partial(self._save_snapshot, slot))
-                case faults.AddMember():
-                    self.start(partial(self._add_member, slot, learner=operation.learner))
-                case faults.PromoteMember():
-                    self.start(partial(self._promote, slot))
-                case faults.RemoveMember():
-                    self.start(partial(self._remove_member, slot))
+            self.start(partial(self._operate, operation, slot))
+
+    async def _operate(self, operation: faults.Fault, slot: MemberSlot) -> None:
+        match operation:
+            case faults.AddMember():
+                await self._add_member(slot, learner=operation.learner)
+            case faults.RemoveMember():
+                await self._remove_member(slot)
+            case _ if not slot.number:
+                return
+            case faults.PromoteMember():
+                await self.client().promote_member(slot.member)
+            case faults.TransferLeader():
+                await self.client().move_leader(slot.member)
+            case faults.Defragment():
+                await self.client(slot).defragment()
+            case faults.SaveSnapshot():
+                async with self.client(slot).snapshot() as stream:
+                    parts = [bytes(part.data) async for part in stream]
+                self.saved.append((slot.address, decode_saved(b"".join(parts))))
 
     def start(self, operation: Callable[[], Awaitable[None]]) -> None:
         """Run an operation in the background; the store may reject it."""
         self._tasks.start_soon(self._run_ignoring_errors, operation, name="operator")
 
     async def _run_ignoring_errors(self, operation: Callable[[], Awaitable[None]]) -> None:
-        try:
+        with suppress(ActorError):
             await operation()
-        except ActorError:
-            return
 
     async def compact(self, keep: int) -> None:
         """Compact the store, keeping the last ``keep`` revisions of the recorded history."""
@@ -114,32 +119,10 @@ class Operator:
 
     async def recover_from_nospace(self) -> None:
         """Do what etcd's manual says about a store that is full: compact, then end the alarm."""
-        await self._run_ignoring_errors(lambda: self.compact(0))
-        await self._run_ignoring_errors(self._disarm)
-
-    async def _disarm(self) -> None:
-        await self.client().disarm_alarm(0, AlarmKind.NOSPACE)
-
-    async def _move_leader(self, slot: MemberSlot) -> None:
-        if slot.number:
-            await self.client().move_leader(slot.member)
-
-    async def _defragment(self, slot: MemberSlot) -> None:
-        if slot.number:
-            await self.client(slot).defragment()
-
-    async def _save_snapshot(self, slot: MemberSlot) -> None:
-        """Save a snapshot, to be compared with the history."""
-        if not slot.number:
-            return
-        async with self.client(slot).snapshot() as stream:
-            parts = [bytes(part.data) async for part in stream]
-        self.saved.append((slot.address, decode_saved(b"".join(parts))))
-
-    # Members.
-
-    async def _list_members(self) -> tuple[MemberInfo, ...]:
-        return await self.client().members()
+        with suppress(ActorError):
+            await self.compact(0)
+        with suppress(ActorError):
+            await self.client().disarm_alarm(0, AlarmKind.NOSPACE)
 
     async def _add_member(self, slot: MemberSlot, *, learner: bool) -> None:
         """Add a member to the group and start it in ``slot``, unless the slot is taken or dead.
@@ -166,7 +149,7 @@ class Operator:
         """
         for _ in range(TRIES):
             try:
-                members = await self._list_members()
+                members = await self.client().members()
             except ActorError:
                 await anyio.sleep(0.5)
             else:
@@ -178,17 +161,13 @@ class Operator:
                 return member_ids[-1] if member_ids else 0
         return default
 
-    async def _promote(self, slot: MemberSlot) -> None:
-        if slot.number:
-            await self.client().promote_member(slot.member)
-
     async def _remove_member(self, slot: MemberSlot) -> None:
         """Remove a slot's member from the group, and vacate the slot once that is confirmed.
 
         Does nothing if there are at most two voters, or the group would not survive the loss.
         """
         async with self._membership_lock:
-            voters = [member for member in await self._list_members() if not member.learner]
+            voters = [member for member in await self.client().members() if not member.learner]
             member_id = slot.member
             if not slot.number or len(voters) <= 2 or not self._survives_without(self._group, slot):
                 return

@@ -4,7 +4,8 @@ Members, clients and messages are real; time, randomness, links and disks are si
 the fault schedule under the workload, then heals and waits until everything has caught up.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from functools import partial
 from random import Random
 
 import anyio
@@ -35,13 +36,7 @@ from kube_actors.selftest.store.invariants import INVARIANTS
 from kube_actors.selftest.store.liveness import recover
 from kube_actors.selftest.store.operator import Operator
 from kube_actors.selftest.store.swarm import SwarmConfig
-from kube_actors.selftest.store.workloads import (
-    Holder,
-    RequestRecorder,
-    Writer,
-    watch_forever,
-    watch_in_a_session,
-)
+from kube_actors.selftest.store.workloads import Holder, RequestRecorder, Watcher, Writer
 from kube_actors.simulation import determinism
 from kube_actors.store import Compacted, StoreClient, Watch, WholeRevisions, member_address
 
@@ -161,63 +156,33 @@ class StoreSimulation(ActorSimulation):
     def _start_clients(self, system: ActorSystem, background: TaskGroup, users: TaskGroup) -> None:
         """Start the workload's clients."""
         swarm = self.swarm
+        write = partial(Writer, self.requests, self.history, swarm)
         for number in range(1, swarm.users + 1):
-            users.start_soon(
-                self._run_client, system, f"client/user-{number}", number, self._run_writer
-            )
+            users.start_soon(self._run_client, system, "user", number, write)
+        hold = partial(Holder, self.leases)
         for number in range(1, swarm.holders + 1):
-            users.start_soon(
-                self._run_client, system, f"client/holder-{number}", number, self._run_lease_holder
-            )
+            users.start_soon(self._run_client, system, "holder", number, hold)
         for number in range(1, swarm.watchers + 1):
-            client_name = f"client/watch-{number}"
             key_range = RANGES[number % len(RANGES)]
-            checker = WatchChecker(client_name, *key_range, self.history, self.violations)
-            self.watches.append(checker)
-            watch = watch_in_a_session if number % 2 else watch_forever
-
-            async def run_watcher(
-                client_name: str,
-                client: StoreClient,
-                random: Random,
-                watch: Callable[..., Awaitable[None]] = watch,
-                checker: WatchChecker = checker,
-            ) -> None:
-                await watch(client, checker, random, self.violations)
-
-            background.start_soon(self._run_client, system, client_name, number, run_watcher)
+            name = f"client/watch-{number}"
+            self.watches.append(WatchChecker(name, *key_range, self.history, self.violations))
+            watch = partial(Watcher, self.watches[-1], number % 2 == 1)
+            background.start_soon(self._run_client, system, "watch", number, watch)
 
     async def _run_client(
         self,
         system: ActorSystem,
-        client_name: str,
-        home_slot: int,
-        workload: Callable[[str, StoreClient, Random], Awaitable[None]],
+        role: str,
+        number: int,
+        workload: Callable[[str, StoreClient, Random], Writer | Holder | Watcher],
     ) -> None:
-        """Run a client that prefers the member in slot ``home_slot``."""
-        slots = self.swarm.slots
-        first = (home_slot - 1) % len(slots)
+        """Run a client that prefers the member in the slot with its number."""
+        slots, name = self.swarm.slots, f"client/{role}-{number}"
+        first = (number - 1) % len(slots)
         addresses = [member_address(slot) for slot in slots[first:] + slots[:first]]
-        async with system.client(client_name) as actor:
+        async with system.client(name) as actor:
             client = StoreClient(actor, addresses, timeout_s=TIMEOUT_S)
-            await workload(client_name, client, Random(f"{self.seed}/{client_name}"))
-
-    async def _run_writer(self, client_name: str, client: StoreClient, random: Random) -> None:
-        writer = Writer(
-            client_name,
-            client,
-            random,
-            self.requests,
-            self.history,
-            think_s=self.swarm.think_s,
-            pad_bytes=self.swarm.pad_bytes,
-        )
-        await writer.run()
-
-    async def _run_lease_holder(
-        self, client_name: str, client: StoreClient, random: Random
-    ) -> None:
-        await Holder(client_name, client, random, self.leases, self._now_s).run()
+            await workload(name, client, Random(f"{self.seed}/{name}")).run()
 
     # Observers.
 

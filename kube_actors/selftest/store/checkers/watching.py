@@ -28,9 +28,12 @@ class WatchChecker:
         self._violations = violations
         self._unchecked: deque[tuple[int, int, tuple[Event, ...]]] = deque()
 
-    def skipped_to(self, revision: int) -> None:
-        """Note that the client has listed again, and resumes after that revision."""
-        self.revision = max(self.revision, revision)
+    def on_compacted(self, start: int, compacted: int) -> None:
+        """Resume a watch from ``start`` after a compaction, as a client does that lists again."""
+        if start >= compacted:
+            text = f"watched from revision {start} and got the compact revision {compacted}"
+            self._violations.report("compaction-honest", f"{self.name} {text}", object=self.name)
+        self.revision = max(self.revision, compacted)
 
     def on_event(self, revision: int, events: tuple[Event, ...]) -> None:
         """Queue a watch item, which claims that all events up to ``revision`` were delivered."""

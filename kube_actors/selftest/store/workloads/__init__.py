@@ -6,7 +6,7 @@ checkers.
 
 from kube_actors.selftest.store.workloads.holders import Holder
 from kube_actors.selftest.store.workloads.requests import RequestRecorder
-from kube_actors.selftest.store.workloads.watchers import watch_forever, watch_in_a_session
+from kube_actors.selftest.store.workloads.watchers import Watcher
 from kube_actors.selftest.store.workloads.writers import Writer
 
-__all__ = ["Holder", "RequestRecorder", "Writer", "watch_forever", "watch_in_a_session"]
+__all__ = ["Holder", "RequestRecorder", "Watcher", "Writer"]

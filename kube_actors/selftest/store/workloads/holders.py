@@ -1,9 +1,9 @@
 """Clients that keep leases alive for a while, then revoke them or let them expire."""
 
-from collections.abc import Callable
 from random import Random
 
 import anyio
+from attrs import define
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.selftest.store.checkers import LEASES, Held, LeaseChecker
@@ -17,22 +17,14 @@ from kube_actors.store import (
 )
 
 
+@define
 class Holder:
     """A client that holds one lease after another, each with its own key."""
 
-    def __init__(
-        self,
-        client_name: str,
-        client: StoreClient,
-        random: Random,
-        checker: LeaseChecker,
-        now_s: Callable[[], float],
-    ) -> None:
-        self._client_name = client_name
-        self._client = client
-        self._random = random
-        self._checker = checker
-        self._now_s = now_s
+    _checker: LeaseChecker
+    _client_name: str
+    _client: StoreClient
+    _random: Random
 
     async def run(self) -> None:
         """Hold leases until cancelled."""
@@ -48,7 +40,7 @@ class Holder:
 
         The ``Held`` record tells the checker for how long the key must exist.
         """
-        requested_s = self._now_s()
+        requested_s = anyio.current_time()
         granted = await self._client.lease(LeaseGrant(self._random.choice((1, 2, 3))))
         key = LEASES + b"%d" % granted.id
         lease = Held(self._client_name, granted.ttl_s, requested_s + granted.ttl_s, requested_s)
@@ -73,13 +65,13 @@ class Holder:
 
     async def _renew(self, lease: Held, lease_id: int) -> bool:
         """Renew the lease; return False if it no longer exists."""
-        sent_s = self._now_s()
+        sent_s = anyio.current_time()
         try:
             state = await self._client.lease(LeaseKeepAlive(lease_id))
         except ActorError:
-            lease.last_s = self._now_s()
+            lease.last_s = anyio.current_time()
             return True
-        lease.last_s = self._now_s()
+        lease.last_s = anyio.current_time()
         if state.ttl_s > 0:
             lease.sure_s = max(lease.sure_s, sent_s + lease.ttl_s)
         return state.ttl_s > 0

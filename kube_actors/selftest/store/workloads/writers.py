@@ -3,9 +3,11 @@
 from random import Random
 
 import anyio
+from attrs import Factory, define
 
 from kube_actors.actor import Blob
 from kube_actors.selftest.store.history import History
+from kube_actors.selftest.store.swarm import SwarmConfig
 from kube_actors.selftest.store.workloads.requests import RequestRecorder
 from kube_actors.store import (
     Compare,
@@ -25,29 +27,18 @@ TXN_RANGE = (b"t/", b"t0")
 """The keys that transactions change together."""
 
 
+@define
 class Writer:
     """A client that writes unique values."""
 
-    def __init__(
-        self,
-        client_name: str,
-        client: StoreClient,
-        random: Random,
-        requests: RequestRecorder,
-        history: History,
-        *,
-        think_s: float,
-        pad_bytes: int,
-    ) -> None:
-        self._client_name = client_name
-        self._client = client
-        self._random = random
-        self._requests = requests
-        self._history = history
-        self._think_s = think_s
-        self._pad_bytes = pad_bytes
-        self._write_count = 0
-        self._last_read: dict[bytes, KeyValue] = {}
+    _requests: RequestRecorder
+    _history: History
+    _swarm: SwarmConfig
+    _client_name: str
+    _client: StoreClient
+    _random: Random
+    _write_count: int = 0
+    _last_read: dict[bytes, KeyValue] = Factory(dict)
 
     async def run(self) -> None:
         """Use the store until cancelled."""
@@ -63,7 +54,7 @@ class Writer:
         )
         operations, weights = zip(*weighted_operations, strict=True)
         while True:
-            await anyio.sleep(random.uniform(0, 2 * self._think_s))
+            await anyio.sleep(random.uniform(0, 2 * self._swarm.think_s))
             operation = random.choices(operations, weights)[0]
             try:
                 await operation()
@@ -72,7 +63,7 @@ class Writer:
 
     def _next_value(self) -> bytes:
         self._write_count += 1
-        pad = self._random.randint(0, self._pad_bytes) if self._pad_bytes else 0
+        pad = self._random.randint(0, self._swarm.pad_bytes) if self._swarm.pad_bytes else 0
         client = self._client_name.rpartition("/")[2].encode()
         return b"%s/%d" % (client, self._write_count) + b"." * pad
 
