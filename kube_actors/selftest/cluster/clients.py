@@ -11,7 +11,6 @@ import orjson
 
 from kube_actors.actor import ActorError, Overloaded, Unreachable
 from kube_actors.api import StatusError
-from kube_actors.checkers.linearizability import Event
 from kube_actors.client import ApiRequest, Client
 from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker
@@ -74,8 +73,8 @@ class Registers:
 
     def __init__(self, network: LoggedNetwork, acked: Acknowledged) -> None:
         self._acked = acked
-        self.events: list[Event] = []
-        self._network = network
+        self.events = network.operations
+        self._record_event = network.note_operation
         self._last_value = 0
 
     def begin(self, name: str) -> None:
@@ -139,14 +138,6 @@ class Registers:
         except ActorError:
             outcome = "info"
         self._record_event(process, outcome, function, value, name)
-
-    def _record_event(self, process: str, type: str, function: str, value: Any, key: str) -> None:
-        self.events.append(Event(process, type, function, value, key, f"{len(self.events) + 1}"))
-        recording = self._network.recording
-        if recording is not None:
-            lane = process.partition(".")[0]
-            text = f"{type} {function} {key} {value}"
-            recording.event(self._network.steps, anyio.current_time(), lane, "operation", text)
 
 
 def register(name: str, value: int) -> Object:

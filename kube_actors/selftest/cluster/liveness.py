@@ -7,7 +7,6 @@ violation.
 
 from collections.abc import Awaitable, Callable, Sequence
 
-import anyio
 from attrs import frozen
 
 from kube_actors.actor import Actor, ActorError
@@ -18,12 +17,11 @@ from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker, unfinished
 from kube_actors.selftest.cluster.clients import register
 from kube_actors.selftest.cluster.history import History
-from kube_actors.selftest.cluster.observers import hashes
-from kube_actors.store.messages import GetStatus, Hashed, MemberStatus
+from kube_actors.selftest.harness import differing_hashes
+from kube_actors.store.messages import GetStatus, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
 
 POLL_S = 0.5
-HASH_POLLS = 8
 QUIET_POLLS = 6
 """The number of consecutive successful checks after which the cluster counts as converged."""
 
@@ -81,7 +79,9 @@ async def recover(client: Client, state: RecoveryState) -> None:
         state.violations.report(invariant, text)
     state.settle(True)
     await _check_steps(state, client.actor)
-    await _compare_members(state, client.actor)
+    members = state.surviving_masters
+    if text := await differing_hashes(client.actor, members, state.history.revision):
+        state.violations.report("store-members-equal", text)
 
 
 def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tuple[str, str]]:
@@ -125,20 +125,3 @@ async def _check_steps(state: RecoveryState, actor: Actor) -> None:
         if status.step_versions > STEP_VERSIONS_MAX:
             text = f"store/{member} went through {status.step_versions} versions without a pause"
             state.violations.report("steps-bounded", text, object=f"store/{member}")
-
-
-async def _compare_members(state: RecoveryState, actor: Actor) -> None:
-    """Check ``store-members-equal``, and that every member has caught up."""
-    revision = state.history.revision
-    for _ in range(HASH_POLLS):
-        # A member may be one sync or one compaction behind.
-        await anyio.sleep(POLL_S)
-        responses = await hashes(actor, state.surviving_masters, revision)
-        digests = {
-            member: f"{response.hash:x}" if isinstance(response, Hashed) else response
-            for member, response in responses.items()
-        }
-        if len(set(digests.values())) <= 1:
-            return
-    text = f"at revision {revision} members have {digests}"
-    state.violations.report("store-members-equal", text)

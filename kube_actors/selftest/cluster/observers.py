@@ -9,10 +9,9 @@ from contextlib import contextmanager
 from functools import partialmethod
 from typing import Any
 
-from kube_actors.actor import Actor, ActorError
+from kube_actors.actor import Actor
 from kube_actors.selftest.cluster.history import History
 from kube_actors.simulation import Patch, inside
-from kube_actors.store import GetHash, Hashed
 
 
 @contextmanager
@@ -68,14 +67,3 @@ def _record(history: History, master: int, keyspace: Any) -> None:
         for event in keyspace.changes(revision, previous=False)
     ]
     history.record(master, last, tuple(events))
-
-
-async def hashes(actor: Actor, members: tuple[int, ...], revision: int) -> dict[int, Hashed | str]:
-    """Return each member's hash at one revision, or the error of its request."""
-    responses: dict[int, Hashed | str] = {}
-    for member in members:
-        try:
-            responses[member] = await actor.call(f"store/{member}", GetHash(revision), timeout_s=5)
-        except ActorError as error:
-            responses[member] = f"{type(error).__name__}: {error}"
-    return responses

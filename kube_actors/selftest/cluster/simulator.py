@@ -191,7 +191,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             observing(self.history, self._must_be_silent),
         ):
             self.execute()
-        self._check_registers(self.registers.events, CHECK_STEPS_MAX)
+        self._check_registers(CHECK_STEPS_MAX)
 
     def fork(
         self, at_step: int, then: Part | None = None, *, schedule: Schedule | None = None

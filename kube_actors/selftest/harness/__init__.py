@@ -10,6 +10,7 @@ from kube_actors.selftest.harness.disk_bugs import (
     opens_corrupt_log,
     rebuilds_with_old_member_id,
 )
+from kube_actors.selftest.harness.hashes import differing_hashes
 from kube_actors.selftest.harness.history import (
     FIRST_REVISION,
     ReportedHistory,
@@ -53,6 +54,7 @@ __all__ = [
     "SimulatedDisk",
     "damage_disk",
     "describe_events",
+    "differing_hashes",
     "drops_synced_writes",
     "lane_of",
     "opens_corrupt_log",

@@ -13,6 +13,7 @@ from kube_actors.actor import Address, MemoryNetwork
 from kube_actors.actor.loop import Timers
 from kube_actors.actor.messaging import Envelope
 from kube_actors.campaign import Recording
+from kube_actors.checkers.linearizability import Event
 from kube_actors.selftest.harness.roles import RoleTracker
 
 DIGEST_STEPS = 1000
@@ -23,6 +24,7 @@ class LoggedNetwork(MemoryNetwork):
     """A network that counts envelopes in ``steps`` and hashes them into ``digest``.
 
     ``digests`` holds the digest before every thousandth envelope, to find where two runs diverge.
+    ``operations`` is the history of the clients' registers.
     """
 
     faults_are_rules = True
@@ -36,6 +38,7 @@ class LoggedNetwork(MemoryNetwork):
         self._role_tracker = None if recording is None else RoleTracker(recording)
         self._hash = hashlib.blake2b(digest_size=16)
         self.digests: list[str] = []
+        self.operations: list[Event] = []
         self.digest_at_mark = ""
         self._mark_step = -1
         self._on_mark: Callable[[], None] = lambda: None
@@ -73,6 +76,16 @@ class LoggedNetwork(MemoryNetwork):
     def note(self, data: bytes) -> None:
         """Add other data to the digest."""
         self._hash.update(data)
+
+    def note_operation(
+        self, process: str, type: str, function: str, value: object, key: str
+    ) -> None:
+        """Record the invocation or the outcome of an operation on a register."""
+        position = f"{len(self.operations) + 1}"
+        self.operations.append(Event(process, type, function, value, key, position))
+        if self.recording is not None:
+            lane, text = process.partition(".")[0], f"{type} {function} {key} {value}"
+            self.recording.event(self.steps, self._now(), lane, "operation", text)
 
     def mark(self, step: int, marked: Callable[[], None]) -> None:
         """Call ``marked`` at envelope number ``step``, and save the hash in ``digest_at_mark``."""

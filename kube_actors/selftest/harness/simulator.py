@@ -2,7 +2,7 @@
 
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import count
 
@@ -11,7 +11,7 @@ import anyio
 from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.campaign import Finding, Recording, describe_exception
-from kube_actors.checkers.linearizability import CasRegister, Event, Verdict, check, explain
+from kube_actors.checkers.linearizability import CasRegister, Verdict, check, explain
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
@@ -107,9 +107,9 @@ class ActorSimulation(ABC):
             if number % checks_per_collection == 0:
                 determinism.collect()
 
-    def _check_registers(self, events: Sequence[Event], steps_max: int) -> None:
+    def _check_registers(self, steps_max: int) -> None:
         """Check ``registers-linearizable``. An undecided history does not count as checked."""
-        result = check(events, CasRegister(), steps_max=steps_max, explain=True)
+        result = check(self.network.operations, CasRegister(), steps_max=steps_max, explain=True)
         if result.verdict is Verdict.NOT:
             self.violations.report("registers-linearizable", explain(result, CasRegister()))
         elif result.verdict is Verdict.UNDECIDED:

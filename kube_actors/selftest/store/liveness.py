@@ -9,17 +9,17 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.invariants import Violations
+from kube_actors.selftest.harness import differing_hashes
 from kube_actors.selftest.store.checkers import LeaseChecker, WatchChecker
 from kube_actors.selftest.store.faults import StoreInjector
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.history import History
 from kube_actors.selftest.store.operator import Operator
-from kube_actors.store import GetHash, Hashed, NoSpace, Put, Range, Txn, member_address
+from kube_actors.store import NoSpace, Put, Range, Txn
 
 POLL_S = 0.25
 TIMEOUT_S = 60.0
 RESPONSE_S = 2.0
-HASH_POLLS = 8
 
 
 class RecoveryState(Protocol):
@@ -101,14 +101,9 @@ def _lag_problems(state: RecoveryState) -> list[tuple[str, str]]:
 async def _compare_members(state: RecoveryState) -> None:
     """Check ``members-equal``, including the saved snapshots."""
     revision = state.history.revision
-    for _ in range(HASH_POLLS):
-        hashes = await _hashes(state, revision)
-        if len(set(hashes.values())) <= 1:
-            break
-        # A compaction creates no revision, so a member may not have applied it yet.
-        await anyio.sleep(POLL_S)
-    if len(set(hashes.values())) > 1:
-        state.violations.report("members-equal", f"at revision {revision} members have {hashes}")
+    members = [slot.at for slot in state.group.occupied]
+    if text := await differing_hashes(state.operator.actor, members, revision):
+        state.violations.report("members-equal", text)
     for address, saved in state.operator.saved:
         if saved.revision <= revision:
             key_count = len(state.history.within(b"\0", b"\0", saved.revision))
@@ -117,16 +112,3 @@ async def _compare_members(state: RecoveryState) -> None:
                 state.violations.report(
                     "members-equal", f"{text} {saved.keys} keys, the history {key_count}"
                 )
-
-
-async def _hashes(state: RecoveryState, revision: int) -> dict[str, str]:
-    """Return each member's keyspace hash and compact revision, or its error, as text by address."""
-    hashes: dict[str, str] = {}
-    for slot in state.group.occupied:
-        try:
-            response = await state.operator.ask(member_address(slot.at), GetHash(revision))
-            assert isinstance(response, Hashed)
-            hashes[slot.address] = f"{response.hash:x} since {response.compact_revision}"
-        except ActorError as error:
-            hashes[slot.address] = f"{type(error).__name__}: {error}"
-    return hashes

@@ -12,7 +12,7 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors import faults
-from kube_actors.actor import Actor, ActorError, Address
+from kube_actors.actor import Actor, ActorError
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.history import History
 from kube_actors.store import (
@@ -54,7 +54,7 @@ class Operator:
         spares: Spares,
         on_compacted: Callable[[int], None],
     ) -> None:
-        self._actor = actor
+        self.actor = actor
         self._group = group
         self._history = history
         self._tasks = tasks
@@ -69,11 +69,7 @@ class Operator:
         """Return a client of the given slots, or of all that have a member."""
         target_slots = slots or self._group.occupied or tuple(self._group.slots.values())
         addresses = [member_address(slot.at) for slot in target_slots]
-        return StoreClient(self._actor, addresses, timeout_s=TIMEOUT_S)
-
-    async def ask(self, address: Address, request: object) -> object:
-        """Send a request to one member. Raises ActorError."""
-        return await self._actor.call(address, request, timeout_s=TIMEOUT_S)
+        return StoreClient(self.actor, addresses, timeout_s=TIMEOUT_S)
 
     def begin(self, operation: faults.Fault, slots: Sequence[MemberSlot]) -> None:
         """Start one of ``OPERATIONS`` in the background."""

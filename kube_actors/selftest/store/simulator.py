@@ -92,7 +92,7 @@ class StoreSimulation(ActorSimulation):
         with self._monitored(), captured_logs(self.logged):
             determinism.run(self._main, backend=self.backend, seed=self.seed)
             self._check_files()
-        self._check_registers(self.requests.events, LINEARIZABILITY_STEPS_MAX)
+        self._check_registers(LINEARIZABILITY_STEPS_MAX)
 
     def _damaged(self) -> tuple[int, ...]:
         return self.group.damaged if hasattr(self, "group") else ()

@@ -1,11 +1,6 @@
 """Sends the clients' requests and passes the responses to the checkers."""
 
-from typing import Any
-
-import anyio
-
 from kube_actors.actor import ActorError
-from kube_actors.checkers.linearizability import Event
 from kube_actors.invariants import Violations
 from kube_actors.selftest.harness import LoggedNetwork
 from kube_actors.selftest.store.checkers import ResponseChecker, WriteOnceChecker
@@ -36,12 +31,12 @@ class RequestRecorder:
     ) -> None:
         self.responses = responses
         self.write_once = write_once
-        self.events: list[Event] = []
+        self.events = network.operations
         self.full = False
         self._compacted = 0
         """The newest revision known to be compacted; all older ones are gone."""
         self._violations = violations
-        self._network = network
+        self.note = network.note_operation
         self._process_count = 0
 
     def note_compaction(self, revision: int) -> None:
@@ -106,13 +101,3 @@ class RequestRecorder:
         """Return a new Jepsen-style process name, so none is reused after an unknown outcome."""
         self._process_count += 1
         return f"{client_name}.{self._process_count}"
-
-    def note(self, process: str, type: str, function: str, value: Any, key: bytes) -> None:
-        """Record one event of a register."""
-        name = key.decode()
-        self.events.append(Event(process, type, function, value, name, f"{len(self.events) + 1}"))
-        recording = self._network.recording
-        if recording is not None:
-            lane = process.partition(".")[0]
-            text = f"{type} {function} {name} {value}"
-            recording.event(self._network.steps, anyio.current_time(), lane, "operation", text)

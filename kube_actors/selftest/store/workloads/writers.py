@@ -75,16 +75,16 @@ class Writer:
         key = self._random_register()
         requests = self._requests
         process = requests.process(self._client_name)
-        requests.note(process, "invoke", "read", None, key)
+        requests.note(process, "invoke", "read", None, key.decode())
         response = await requests.range(self._client, self._client_name, Range(key))
         if response is None:
-            requests.note(process, "fail", "read", None, key)
+            requests.note(process, "fail", "read", None, key.decode())
             return
         value = None
         if response.kvs:
             self._last_read[key] = response.kvs[0]
             value = _without_padding(bytes(response.kvs[0].value))
-        requests.note(process, "ok", "read", value, key)
+        requests.note(process, "ok", "read", value, key.decode())
 
     async def _write_register(self) -> None:
         key = self._random_register()
@@ -114,14 +114,14 @@ class Writer:
         """
         requests = self._requests
         process = requests.process(self._client_name)
-        requests.note(process, "invoke", function, value, key)
+        requests.note(process, "invoke", function, value, key.decode())
         try:
             response = await requests.txn(self._client, self._client_name, request)
         except OutcomeUnknown:
-            requests.note(process, "info", function, value, key)
+            requests.note(process, "info", function, value, key.decode())
             raise
         outcome = "ok" if response is not None and response.succeeded else "fail"
-        requests.note(process, outcome, function, value, key)
+        requests.note(process, outcome, function, value, key.decode())
 
     async def _write_two_keys(self) -> None:
         """Change two keys, if one of them is still as it was seen."""
