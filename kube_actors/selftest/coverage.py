@@ -51,8 +51,7 @@ class Coverage(dict[str, int]):
     @contextmanager
     def counting(self) -> Iterator[None]:
         """Count the calls of the points' functions inside the block."""
-        patch = Patch()
-        try:
+        with Patch() as patch:
             for name, point in self._function_points.items():
                 module, _, path = point.where.partition(":")
                 owner = inside(f"kube_actors.{module}")
@@ -62,8 +61,6 @@ class Coverage(dict[str, int]):
                 original = getattr(owner, function)
                 patch.setattr(owner, function, self._wrap_with_counter(name, point, original))
             yield
-        finally:
-            patch.undo()
 
     def _wrap_with_counter(
         self, name: str, point: CoveragePoint, original: Callable[..., Any]

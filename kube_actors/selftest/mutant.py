@@ -89,12 +89,9 @@ class Mutant:
     @contextmanager
     def injected(self) -> Iterator[Patch]:
         """Apply the bug in this process until the block ends."""
-        patch = Patch()
-        try:
+        with Patch() as patch:
             self.apply(patch)
             yield patch
-        finally:
-            patch.undo()
 
     @property
     def text(self) -> str:

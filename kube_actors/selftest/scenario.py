@@ -119,7 +119,7 @@ def register(scenario: Scenario) -> Scenario:
 def load_scenarios() -> dict[str, Scenario]:
     """Import every scenario that ships; return them by name, sorted."""
     for module in SHIPPED:
-        _import_shipped(module)
+        import_module(module)
     return dict(sorted(SCENARIOS.items()))
 
 
@@ -131,7 +131,7 @@ def find_scenario(name: str) -> Scenario:
     for module in SHIPPED:
         if name in SCENARIOS:
             break
-        _import_shipped(module)
+        import_module(module)
     if name in SCENARIOS:
         return SCENARIOS[name]
     for module in SHIPPED:
@@ -141,14 +141,6 @@ def find_scenario(name: str) -> Scenario:
                 return scenario
     known_names = f"{', '.join(SCENARIOS)}, and those that `sim mutants` names"
     raise UnknownScenario(f"there is no scenario {name!r}; there are {known_names}")
-
-
-def _import_shipped(module: str) -> None:
-    try:
-        import_module(module)
-    except ModuleNotFoundError as error:
-        if error.name != module:
-            raise
 
 
 def failures_as_findings(

@@ -17,7 +17,7 @@ def inside(module: str) -> Any:
 
 
 class Patch:
-    """A set of monkey patches, which are undone in reverse order.
+    """A set of monkey patches, which ``undo`` or the end of a ``with`` block reverts.
 
     ``changed`` names each one, as ``module.attribute`` or ``module.mapping[key]``.
     """
@@ -25,6 +25,12 @@ class Patch:
     def __init__(self) -> None:
         self.changed: list[str] = []
         self._undo: list[Callable[[], None]] = []
+
+    def __enter__(self) -> "Patch":
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.undo()
 
     def setattr(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute of a module or a class. Raises AttributeError if there is none."""

@@ -50,10 +50,8 @@ def observing(history: History, must_be_silent: Callable[[int], bool]) -> Iterat
         inside("kube_actors.store.member.pluggable.member").ProtocolMember,
     ):
         patch.setattr(member, "__init__", partialmethod(init_observed, member.__init__))
-    try:
+    with patch:
         yield
-    finally:
-        patch.undo()
 
 
 def _record(history: History, master: int, keyspace: Any) -> None:

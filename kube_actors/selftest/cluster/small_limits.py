@@ -36,9 +36,8 @@ def small_limits(seed: int) -> Iterator[None]:
     cache_limits = {name: random.choice(values) for name, values in _CACHES.items()}
     master = inside("kube_actors.cluster.master")
     server = inside("kube_actors.apiserver.actor")
-    patch = Patch()
     cache_class = server.WatchCache
-    try:
+    with Patch() as patch:
         patch.setattr(master, "MemberConfig", partial(master.MemberConfig, **store_limits))
         patch.setattr(
             server,
@@ -46,5 +45,3 @@ def small_limits(seed: int) -> Iterator[None]:
             lambda *args, **options: cache_class(*args, **{**options, **cache_limits}),
         )
         yield
-    finally:
-        patch.undo()
