@@ -29,6 +29,7 @@ MOVED_MODULES: Final = {
     "simulation.logs": "campaign.logs",
     "simulation.mutant": "selftest.mutant",
     "simulation.raft": "selftest.raft",
+    "simulation.raft.faults.leader_sequences": "selftest.raft.faults.sequences",
     "simulation.rarity": "selftest.rarity",
     "simulation.recording": "campaign.recording",
     "simulation.report": "campaign.report",

@@ -24,22 +24,10 @@ from kube_actors.selftest.raft.faults import (
     PROCESS,
     STORAGE,
     check_fault,
-    concurrent_changes,
-    crash_loop,
-    delayed_responses,
     draw_fault,
     draw_schedule,
-    forget_leader,
-    isolate_slow_leader,
-    isolated_disk_loss,
-    joint_partition,
-    overwrite_unsynced,
     requests,
-    restart_voters,
-    stale_timeout_now,
-    timeout_now_in_lease,
-    transfer_and_isolate,
-    unreplicated_change,
+    sequences,
 )
 from kube_actors.selftest.raft.member import SimulatedMember
 from kube_actors.selftest.raft.recorder import Recorder
@@ -117,10 +105,7 @@ class RaftScenario(SwarmScenario[SwarmConfig]):
 
 
 def _swarm_faults(*patterns: str, share: float = 0.35, count_max: int = 4) -> DrawSchedule:
-    def generate(random: Random, swarm: SwarmConfig) -> Schedule:
-        return draw_schedule(random, swarm, patterns, share=share, most=count_max)
-
-    return generate
+    return partial(draw_schedule, patterns=patterns, share=share, most=count_max)
 
 
 def _bench_faults(random: Random, swarm: SwarmConfig) -> Schedule:
@@ -146,7 +131,7 @@ def _membership_faults(random: Random, swarm: SwarmConfig) -> Schedule:
             count = random.randint(1, 2 if name == "lose-disk" else 30)
             faults += [draw_fault(random, swarm, name) for _ in range(count)]
     for _ in range(random.choice((0, 12, 30))):
-        faults += unreplicated_change(random, swarm)
+        faults += sequences.unreplicated_change(random, swarm)
     return Schedule(faults)
 
 
@@ -163,20 +148,20 @@ def _elections_faults(random: Random, swarm: SwarmConfig) -> Schedule:
 def _reads_faults(random: Random, swarm: SwarmConfig) -> Schedule:
     """Draw one way for a leader to keep stale state; several would mask each other."""
     draw_background = _swarm_faults(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, count_max=3)
-    sequences = (
-        (transfer_and_isolate, 12),
-        (isolate_slow_leader, 2),
-        (delayed_responses, 3),
-        (crash_loop, 3),
-        (forget_leader, 5),
-        (restart_voters, 3),
-        (stale_timeout_now, 2),
-        (timeout_now_in_lease, 2),
+    choices = (
+        (sequences.transfer_and_isolate, 12),
+        (sequences.isolate_slow_leader, 2),
+        (sequences.delayed_responses, 3),
+        (sequences.crash_loop, 3),
+        (sequences.forget_leader, 5),
+        (sequences.restart_voters, 3),
+        (sequences.stale_timeout_now, 2),
+        (sequences.timeout_now_in_lease, 2),
     )
     faults = [requests(swarm)]
     if random.random() < 0.25:
         faults = [*draw_background(random, swarm).entries]
-    draw_sequence, repeats = random.choice(sequences)
+    draw_sequence, repeats = random.choice(choices)
     for _ in range(repeats):
         faults += draw_sequence(random, swarm)
     return Schedule(faults)
@@ -222,41 +207,35 @@ def _other_quorums(random: Random) -> SwarmConfig:
 
 
 _SEQUENCES: Final = (
-    overwrite_unsynced,
-    overwrite_unsynced,
-    stale_timeout_now,
-    timeout_now_in_lease,
-    isolated_disk_loss,
-    restart_voters,
-    unreplicated_change,
+    sequences.overwrite_unsynced,
+    sequences.overwrite_unsynced,
+    sequences.stale_timeout_now,
+    sequences.timeout_now_in_lease,
+    sequences.isolated_disk_loss,
+    sequences.restart_voters,
+    sequences.unreplicated_change,
 )
 _GENERAL_PATTERNS: Final = (*NETWORK, *PROCESS, *LEADERSHIP, *CLOCK)
 
-register(
+for _scenario in (
     RaftScenario(
         "raft-3",
         "three members: network, process and clock faults",
         lambda random: draw(random, 3),
         _swarm_faults(*_GENERAL_PATTERNS),
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-5",
         "five members, or one: network, process and clock faults",
         lambda random: draw(random, random.choice((5, 5, 5, 5, 1))),
         _swarm_faults(*_GENERAL_PATTERNS),
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-quorums",
         "five members with flexible or weighted quorums: network, process and clock faults",
         _other_quorums,
         _swarm_faults(*_GENERAL_PATTERNS),
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-storage",
         "disks that tear, rot, misdirect, fill up and fail",
@@ -264,61 +243,48 @@ register(
             draw(random, random.choice((3, 5))), spare=2, rebuild=random.random() < 0.5
         ),
         _swarm_faults(*STORAGE, *PROCESS, "partition", "cut", "lose", share=0.5),
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-membership",
         "members come, go, learn, are promoted and replaced",
         draw_membership,
         _membership_faults,
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-crossing",
         "two leaders each change who votes, and neither knows of the other's change",
         draw_crossing,
-        only(concurrent_changes, 3),
-    )
-)
-register(
+        only(sequences.concurrent_changes, 3),
+    ),
     RaftScenario(
         "raft-joint",
         "half of a joint configuration is cut off, and reads go on",
         draw_joint,
-        only(joint_partition, 1),
-    )
-)
-register(
+        only(sequences.joint_partition, 1),
+    ),
     RaftScenario(
         "raft-stories",
         "faults that matter only together: late, alone, overwritten, cut off as it crashes",
         draw_sequences,
         _sequence_faults,
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-elections",
         "leaders that come and go before they have replicated anything",
         _figure_8,
         _elections_faults,
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-reads",
         "mostly reads, by leases with drifting clocks or by read index",
         draw_reads,
         _reads_faults,
-    )
-)
-register(
+    ),
     RaftScenario(
         "raft-bench",
         "what speed is measured by: 5 members, 3 partitions, 300 requests, torn disks in half",
         draw_bench,
         _bench_faults,
-    )
-)
+    ),
+):
+    register(_scenario)

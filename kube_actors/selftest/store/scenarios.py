@@ -55,11 +55,7 @@ class StoreScenario(SwarmScenario[SwarmConfig]):
 
 def of(*patterns: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
     """Return a generator of schedules with these patterns."""
-
-    def generate(random: Random, swarm: SwarmConfig) -> Schedule:
-        return draw_schedule(random, swarm, patterns, share=share, turns=turns)
-
-    return generate
+    return partial(draw_schedule, patterns=patterns, share=share, turns=turns)
 
 
 _GENERAL_PATTERNS: Final[Sequence[str]] = (*NETWORK, *PROCESS, *OPERATIONS)

@@ -12,21 +12,7 @@ from attrs import evolve
 from kube_actors import faults as kinds
 from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.mutant import Mutant, defines
-from kube_actors.selftest.raft.faults import (
-    ISOLATE_LEADER,
-    LEADER,
-    crash_loop,
-    delayed_responses,
-    draw_fault,
-    forget_leader,
-    isolate_slow_leader,
-    overwrite_unsynced,
-    restart_voters,
-    stale_timeout_now,
-    stores,
-    timeout_now_in_lease,
-    transfer_and_isolate,
-)
+from kube_actors.selftest.raft.faults import ISOLATE_LEADER, LEADER, draw_fault, sequences, stores
 from kube_actors.selftest.raft.scenarios import RaftScenario, only
 from kube_actors.selftest.raft.swarm import SwarmConfig, draw_reads
 from kube_actors.selftest.scenario import find_scenario
@@ -157,19 +143,21 @@ SMALL: Final[Mapping[str, RaftScenario]] = {
         RaftScenario("same-timeouts", "the leader dies", _same_timeouts, _leader_dies),
         RaftScenario("churn", "members come and go all the time", _churn, _churn_faults),
         RaftScenario("dead-heir", "a transfer to the dead", _light_load, _transfer_to_crashed),
-        RaftScenario("handed-over", _SEQUENCE, draw_reads, only(transfer_and_isolate, 12)),
-        RaftScenario("silenced", _SEQUENCE, draw_reads, only(isolate_slow_leader, 2)),
-        RaftScenario("late-answers", _SEQUENCE, draw_reads, only(delayed_responses, 3)),
-        RaftScenario("reboots", _SEQUENCE, draw_reads, only(crash_loop, 3)),
-        RaftScenario("forgotten", _SEQUENCE, draw_reads, only(forget_leader, 5)),
-        RaftScenario("restarted", _SEQUENCE, draw_reads, only(restart_voters, 3)),
-        RaftScenario("late-word", _SEQUENCE, _read_mostly, only(timeout_now_in_lease, 2)),
-        RaftScenario("late-handover", _SEQUENCE, draw_reads, only(stale_timeout_now, 2)),
+        RaftScenario(
+            "handed-over", _SEQUENCE, draw_reads, only(sequences.transfer_and_isolate, 12)
+        ),
+        RaftScenario("silenced", _SEQUENCE, draw_reads, only(sequences.isolate_slow_leader, 2)),
+        RaftScenario("late-answers", _SEQUENCE, draw_reads, only(sequences.delayed_responses, 3)),
+        RaftScenario("reboots", _SEQUENCE, draw_reads, only(sequences.crash_loop, 3)),
+        RaftScenario("forgotten", _SEQUENCE, draw_reads, only(sequences.forget_leader, 5)),
+        RaftScenario("restarted", _SEQUENCE, draw_reads, only(sequences.restart_voters, 3)),
+        RaftScenario("late-word", _SEQUENCE, _read_mostly, only(sequences.timeout_now_in_lease, 2)),
+        RaftScenario("late-handover", _SEQUENCE, draw_reads, only(sequences.stale_timeout_now, 2)),
         RaftScenario(
             "overwritten",
             "replaced while written",
             _many_unsynced_writes,
-            only(overwrite_unsynced, 2),
+            only(sequences.overwrite_unsynced, 2),
         ),
     )
 }
