@@ -142,7 +142,7 @@ class SimulatedMember:
         if was_leader and state.role is _LEADER:
             self.ledger.leadership.ticked(state, self.heard)
         elif was_leader:
-            self.ledger.leadership.stepped_down(state)
+            self.ledger.coverage["leader without a quorum gone"] += 1
         if self.chunks is not None and self.chunks.sending:
             self.chunks.tick()
         if has_ready(state):

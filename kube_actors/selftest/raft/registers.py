@@ -93,10 +93,6 @@ class Registers:
         other.last = dict(self.last)
         return other
 
-    def same(self, other: "Registers") -> bool:
-        """Return True if the values and the clients' last requests are equal."""
-        return self.values == other.values and self.last == other.last
-
 
 class SessionedRegisters(Registers):
     """Registers that detect duplicate requests with the ``Sessions`` of ``kube_actors.raft``.

@@ -5,21 +5,19 @@ one in its own log. A snapshot must name the one in force at its index, since a 
 commit.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from kube_actors.raft import ConfigState, EntryType, RaftState, SnapshotMetadata, decode_config
 from kube_actors.selftest.coverage import Coverage
-
-Fail = Callable[[str, str], None]
+from kube_actors.selftest.raft.checkers.properties import violated
 
 
 class Configurations:
     """The committed configurations; ``chosen`` lists (index, configuration) from index 0."""
 
-    def __init__(self, founders: Sequence[int], coverage: Coverage, fail: Fail) -> None:
+    def __init__(self, founders: Sequence[int], coverage: Coverage) -> None:
         self.chosen: list[tuple[int, ConfigState]] = [(0, ConfigState(tuple(founders)))]
         self.coverage = coverage
-        self._fail = fail
         self._newest: dict[int, tuple[int, ConfigState]] = {}
 
     def chose(self, state: RaftState, index: int) -> None:
@@ -58,7 +56,7 @@ class Configurations:
         for config_index, config in reversed(state.configs):
             if config_index <= commit:
                 if config.voters and config != self.as_of(commit):
-                    self._fail(
+                    raise violated(
                         "the log says who belongs",
                         f"member {state.id} uses the configuration {config} at index {commit}, "
                         f"but {self.as_of(commit)} was committed",
@@ -89,7 +87,7 @@ class Configurations:
             or (quorum.voters, quorum.outgoing) != expected_voters
             or state.config_state != config
         ):
-            self._fail(
+            raise violated(
                 "the log says who belongs",
                 f"{state.id} counts by {quorum} and follows {newest}, its log says {in_log}",
             )
@@ -101,7 +99,7 @@ class Configurations:
     def check_snapshot(self, member: int, metadata: SnapshotMetadata) -> None:
         """Require that a snapshot names the configuration in force at its index."""
         if metadata.config != self.as_of(metadata.index):
-            self._fail(
+            raise violated(
                 "snapshot names its configuration",
                 f"the snapshot of member {member} has the configuration {metadata.config} at "
                 f"index {metadata.index}, but {self.as_of(metadata.index)} was committed",

@@ -7,7 +7,6 @@ step that changed nothing costs a few comparisons.
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
@@ -81,8 +80,8 @@ class Ledger:
         self.disks = disks
         self.system = system
         self.coverage = coverage = Coverage(COVERAGE_POINTS)
-        self.configurations = Configurations(founders, coverage, self._fail)
-        self.leadership = Leadership(coverage, partial(agree, system=system), self._fail)
+        self.configurations = Configurations(founders, coverage)
+        self.leadership = Leadership(coverage, system)
         self.sessions = SessionModel(sessions_max, coverage)
         self.leaders: dict[int, int] = {}
         self.votes: dict[tuple[int, int], set[int]] = {}
@@ -112,7 +111,7 @@ class Ledger:
         log = raft.log
         recovered = (raft.vote if raft.term == hard_state.term else hard_state.vote, log.last_index)
         if recovered != (hard_state.vote, durable.last_index) or log.entries != durable.entries:
-            self._fail(
+            raise violated(
                 "restart from the disk",
                 f"{raft.id} has vote and last entry {recovered}, "
                 f"its disk {hard_state.vote} and {durable.last_index}",
@@ -135,7 +134,7 @@ class Ledger:
             self.configurations.check_newest(state)
         last_index = log.last_index
         if not log.applied <= commit <= last_index:
-            self._fail(
+            raise violated(
                 "applied ≤ commit ≤ last",
                 f"member {state.id} has applied index {log.applied}, commit index {commit} "
                 f"and last index {last_index}",
@@ -144,7 +143,7 @@ class Ledger:
             if observed.leader_term != state.term:
                 self._check_new_leader(state, observed)
             elif last_index < observed.leader_last_index:
-                self._fail(
+                raise violated(
                     "leader append-only",
                     f"the log of leader {state.id} shrank from index {observed.leader_last_index} "
                     f"to {last_index}",
@@ -152,19 +151,19 @@ class Ledger:
             observed.leader_last_index = last_index
             # A new leader may not know yet that the previous configuration was committed.
             if len(configs) > 2 and configs[-2][0] > commit and configs[-2][0] >= len(self.chosen):
-                self._fail(
+                raise violated(
                     "one change at a time",
                     f"leader {state.id} has several uncommitted configurations: {configs}",
                 )
 
     def _check_vote(self, state: "RaftState", observed: ObservedState) -> None:
         if state.term < observed.term:
-            self._fail(
+            raise violated(
                 "monotone term",
                 f"the term of member {state.id} went from {observed.term} to {state.term}",
             )
         if state.term == observed.term and observed.vote:
-            self._fail(
+            raise violated(
                 "one vote per term",
                 f"member {state.id} changed its vote from {observed.vote} to {state.vote}",
             )
@@ -179,7 +178,7 @@ class Ledger:
         """
         log = state.log
         if commit < observed.commit:
-            self._fail(
+            raise violated(
                 "monotone commit",
                 f"the commit index of member {state.id} fell from {observed.commit} to {commit}",
             )
@@ -195,7 +194,7 @@ class Ledger:
             if state.role is _LEADER:
                 self._check_durable(state, first, commit, chosen[commit])
         elif commit >= log.offset and log.term(commit) != chosen[commit]:
-            self._fail(
+            raise violated(
                 "a chosen entry stays",
                 f"member {state.id} commits entry {commit} of term {log.term(commit)}, but one of "
                 f"term {chosen[commit]} was committed there",
@@ -219,7 +218,7 @@ class Ledger:
         for config_index, membership in reversed(state.configs[:-1]):
             if config_index <= index and agree(membership, holders, self.system):
                 return
-        self._fail(
+        raise violated(
             "durable on a quorum",
             f"{state.id} commits {first}..{index}@{term} in {state.config_state}, "
             f"held by {holders}",
@@ -231,12 +230,14 @@ class Ledger:
         observed.leader_term = term
         self.coverage["leader elected"] += 1
         if self.leaders.setdefault(term, state.id) != state.id:
-            self._fail("election safety", f"{self.leaders[term]} and {state.id} led term {term}")
+            raise violated(
+                "election safety", f"{self.leaders[term]} and {state.id} led term {term}"
+            )
         votes = {*self.votes.get((term, state.id), ())}
         if self.disks[state.id].view.hard_state.vote == state.id:
             votes.add(state.id)
         if not agree(state.config_state, votes, self.system, election=True):
-            self._fail(
+            raise violated(
                 "elected by a quorum",
                 f"member {state.id} leads term {term} with only the votes of {sorted(votes)}",
             )
@@ -244,7 +245,7 @@ class Ledger:
         if index > 0 and index >= state.log.offset:
             chosen = self.chosen[index]
             if not state.log.matches(index, chosen):
-                self._fail(
+                raise violated(
                     "leader completeness",
                     f"member {state.id} leads term {term} without the committed entry {index} "
                     f"of term {chosen}",
@@ -255,7 +256,7 @@ class Ledger:
         config = state.config
         for member, progress in state.progress.items():
             if len(progress.inflight) > config.inflight_messages_max:
-                self._fail(
+                raise violated(
                     "in-flight limits",
                     f"leader {state.id} has too many appends in flight to member {member}: "
                     f"{len(progress.inflight)}",
@@ -272,7 +273,7 @@ class Ledger:
         if ready.committed_entries:
             last = ready.committed_entries[-1]
             if not view.holds(last.index, last.term):
-                self._fail(
+                raise violated(
                     "applied at home",
                     f"{member} is to apply {last.index}@{last.term}, its disk holds "
                     f"{view.last_index} and another write is under way",
@@ -291,7 +292,7 @@ class Ledger:
             term = entry.term
             content = (previous_term, entry.data)
             if known_entries.setdefault((entry.index, term), content) != content:
-                self._fail(
+                raise violated(
                     "log matching",
                     f"entry {entry.index} of term {term} on member {member} differs from an "
                     "earlier copy",
@@ -304,19 +305,19 @@ class Ledger:
         digest = crc32(entry.data, (digest * 31 + entry.term) & 0xFFFFFFFF)
         if index == len(self.digests):
             if index >= len(self.chosen) or self.chosen[index] != entry.term:
-                self._fail(
+                raise violated(
                     "state machine safety",
                     f"member {member} applies entry {index}, which is not committed",
                 )
             self.digests.append(digest)
             self.results.append(self._apply_to_model(entry))
         elif self.digests[index] != digest:
-            self._fail(
+            raise violated(
                 "state machine safety",
                 f"member {member} applies a different entry at index {index} than was committed",
             )
         if self.results[index] != result:
-            self._fail(
+            raise violated(
                 "session applied once",
                 f"{member} answers {result} at {index}, the model {self.results[index]}",
             )
@@ -351,14 +352,14 @@ class Ledger:
         """Check that a restored snapshot equals the state from applying the log up to its index."""
         index = metadata.index
         if index >= len(self.digests):
-            self._fail(
+            raise violated(
                 "snapshot is committed",
                 f"member {member} restores a snapshot at index {index}, which is not committed",
             )
         self.coverage["snapshot installed"] += 1
         self.configurations.check_snapshot(member, metadata)
         if self.digests[index] != digest or self.chosen[index] != metadata.term:
-            self._fail(
+            raise violated(
                 "snapshot equals replay",
                 f"member {member} restores a snapshot at index {index} that differs from the "
                 "replayed log",
@@ -380,7 +381,9 @@ class Ledger:
         hard_state = durable.hard_state
         term = message.term
         if term > hard_state.term:
-            self._fail("persist before send", f"term of {message!r} but {hard_state!r} is durable")
+            raise violated(
+                "persist before send", f"term of {message!r} but {hard_state!r} is durable"
+            )
         if kind is AppendReply:
             # An acknowledgement of an older term may have been overwritten in a newer one. That is
             # no different from a message that was delayed for long.
@@ -388,7 +391,9 @@ class Ledger:
             if reply.rejected:
                 self.coverage["append refused"] += 1
             if term == hard_state.term and not reply.rejected and reply.index > durable.last_index:
-                self._fail("persist before send", f"{message!r}, durable to {durable.last_index}")
+                raise violated(
+                    "persist before send", f"{message!r}, durable to {durable.last_index}"
+                )
         elif kind is Vote and message.force:  # type: ignore[union-attr]
             self.leadership.check_forced(message)  # type: ignore[arg-type]
         elif kind is InstallSnapshot:
@@ -398,7 +403,7 @@ class Ledger:
                 self.coverage["vote refused"] += 1
                 return
             if term == hard_state.term and hard_state.vote != message.target:
-                self._fail("persist before send", f"{message!r} but {hard_state!r} is durable")
+                raise violated("persist before send", f"{message!r} but {hard_state!r} is durable")
             self.votes.setdefault((term, message.target), set()).add(message.source)
 
     def _check_unsynced_send(self, message: Message) -> None:
@@ -414,10 +419,7 @@ class Ledger:
         """Check that a read at ``index`` includes ``floor``, the commit index when it began."""
         self.coverage["read answered"] += 1
         if index < floor:
-            self._fail(
+            raise violated(
                 "linearizable read",
                 f"member {member} answers as of {index}, {floor} was chosen before it was asked",
             )
-
-    def _fail(self, invariant: str, text: str) -> None:
-        raise violated(invariant, text)

@@ -5,15 +5,13 @@ Only a member that received TimeoutNow from the previous term's leader may force
 3.10).
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
 from attrs import define
 
-from kube_actors.raft import ConfigState, RaftState, ReadOnly, TimeoutNow, Vote
+from kube_actors.raft import ConfigState, QuorumSystem, RaftState, ReadOnly, TimeoutNow, Vote
 from kube_actors.selftest.coverage import Coverage
-
-Fail = Callable[[str, str], None]
-Agree = Callable[[ConfigState, set[int]], bool]
+from kube_actors.selftest.raft.checkers.properties import agree, violated
 
 
 @define
@@ -34,10 +32,9 @@ class LeaderState:
 class Leadership:
     """Checks every leader once per tick."""
 
-    def __init__(self, coverage: Coverage, agree: Agree, fail: Fail) -> None:
+    def __init__(self, coverage: Coverage, system: QuorumSystem) -> None:
         self.coverage = coverage
-        self._agree = agree
-        self._fail = fail
+        self._system = system
         self._leaders: dict[int, LeaderState] = {}
         self._transfers: set[tuple[int, int]] = set()
 
@@ -58,8 +55,8 @@ class Leadership:
             return
         since_tick = state.ticks - ticks - 1
         recent = {member for member, tick in heard.items() if tick >= since_tick}
-        if not self._agree(voters, {state.id, *recent}):
-            self._fail(
+        if not agree(voters, {state.id, *recent}, self._system):
+            raise violated(
                 "a leader has a quorum",
                 f"{state.id} leads {state.term} at its tick {state.ticks} in {voters}, and heard "
                 f"within {ticks + 1} ticks only {sorted(recent)}",
@@ -81,10 +78,6 @@ class Leadership:
             coverage["tick under a lease"] += 1
         leader.round = reads.round
 
-    def stepped_down(self, state: RaftState) -> None:
-        """Note that a leader stepped down during a tick."""
-        self.coverage["leader without a quorum gone"] += 1
-
     def transfer_requested(self, message: TimeoutNow) -> None:
         """Record the target of a leader's TimeoutNow."""
         self._transfers.add((message.term, message.target))
@@ -93,7 +86,7 @@ class Leadership:
         """Require that a forced election follows a TimeoutNow of the previous term."""
         self.coverage["forced campaign"] += 1
         if (message.term - 1, message.source) not in self._transfers:
-            self._fail(
+            raise violated(
                 "force is asked for",
                 f"member {message.source} forces an election for term {message.term}, but got no "
                 f"TimeoutNow in term {message.term - 1}",
