@@ -8,6 +8,7 @@ MOVED_MODULES: Final = {
     "debug.trace": "faults.api_trace",
     "lab.real": "replicated",
     "lab.real.driver": "lab.serving",
+    "lab.real.transfers": "raft.transfers",
     "machine": "simulation",
     "machine.files": "simulation.files",
     "machine.guest": "simulation.processes",

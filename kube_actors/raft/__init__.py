@@ -148,6 +148,7 @@ from kube_actors.raft.snapshots import (
 )
 from kube_actors.raft.state import RaftState
 from kube_actors.raft.status import PeerStatus, Status
+from kube_actors.raft.transfers import Transfers
 
 __all__ = [
     "AlreadyAnswered",
@@ -221,6 +222,7 @@ __all__ = [
     "TimeoutNow",
     "TransferLeader",
     "TransferRejected",
+    "Transfers",
     "Transition",
     "UnknownMessage",
     "Vote",

@@ -26,10 +26,10 @@ from kube_actors.raft import (
     SessionUnknown,
     SnapshotChunk,
     SnapshotChunkReply,
+    Transfers,
     UnknownMessage,
 )
 from kube_actors.replicated.machine import Machine
-from kube_actors.replicated.transfers import Transfers
 from kube_actors.store.member import carry, received
 from kube_actors.store.messages import EntryData, parts_of
 

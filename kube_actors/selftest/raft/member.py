@@ -32,10 +32,10 @@ from kube_actors.raft import (
     SnapshotChunk,
     SnapshotChunkReply,
     TransferRejected,
+    Transfers,
     has_ready,
 )
 from kube_actors.selftest.raft.checkers import Ledger
-from kube_actors.selftest.raft.chunks import Chunks
 from kube_actors.selftest.raft.recorder import Recorder
 from kube_actors.selftest.raft.registers import (
     NO_SESSION,
@@ -50,7 +50,7 @@ from kube_actors.simulation.protocol import TICK_S, Effects, Status
 
 _NORMAL: Final = EntryType.NORMAL
 _LEADER: Final = Role.LEADER
-_CHUNKS: Final = (SnapshotChunk, SnapshotChunkReply)
+_COPIES: Final = 64  # A snapshot's data is a digest of 4 bytes: repeated, it takes several chunks.
 _CHANGES: Final = {
     "add": ChangeType.ADD_VOTER,
     "promote": ChangeType.ADD_VOTER,
@@ -93,7 +93,7 @@ class SimulatedMember:
         self.founders = swarm.ids if number in swarm.ids else ()
         self.raft: Raft | None = None
         self.state: Any = None
-        self.chunks: Chunks | None = None
+        self.chunks: Transfers | None = None
         self.incarnation = 0
         self.retired = False
 
@@ -104,7 +104,7 @@ class SimulatedMember:
         hard_state, snapshot, entries = self.recover(records)
         self.out = out
         self.incarnation += 1
-        self.digest = int.from_bytes(snapshot.data, "big")
+        self.digest = int.from_bytes(snapshot.data[:4], "big")
         self.registers = self._registers_of(snapshot)
         self.heard: dict[int, int] = {}
         self.reads: dict[bytes, tuple[Operation, int]] = {}
@@ -120,8 +120,10 @@ class SimulatedMember:
             entries=entries,
         )
         self.state = self.raft._state
-        if self.swarm.chunk_bytes:
-            self.chunks = Chunks(self.raft, self.swarm.chunk_bytes, self._post)
+        if size := self.swarm.chunk_bytes:
+            self.chunks = Transfers(
+                self.raft, self._post, chunk_bytes=size, window_bytes=3 * size, give_up_ticks=40
+            )
         self.ledger.restarted(self.raft, self.disk.view)
         if self.incarnation > 1:
             self.ledger.coverage["restart"] += 1
@@ -143,7 +145,7 @@ class SimulatedMember:
             self.ledger.leadership.ticked(state, self.heard)
         elif was_leader:
             self.ledger.coverage["leader without a quorum gone"] += 1
-        if self.chunks is not None and self.chunks.sending:
+        if self.chunks is not None:
             self.chunks.tick()
         if has_ready(state):
             self.ledger.check_limits(state)
@@ -153,8 +155,10 @@ class SimulatedMember:
         """Pass a message to Raft, or a chunk to its snapshot transfer."""
         assert self.raft is not None
         self.out = out
-        if self.chunks is not None and type(message) in _CHUNKS:
-            self.chunks.receive(message)
+        if self.chunks is not None and type(message) is SnapshotChunk:
+            self.chunks.on_chunk(message)
+        elif self.chunks is not None and type(message) is SnapshotChunkReply:
+            self.chunks.on_reply(message)
         else:
             self.heard[source] = self.state.ticks
             self.raft.step(message)
@@ -216,7 +220,7 @@ class SimulatedMember:
             has_sessions = self.swarm.sessions and self.registers_type is Registers
             registers_type = SessionedRegisters if has_sessions else self.registers_type
             return registers_type(self.swarm.sessions_max)
-        digest = int.from_bytes(snapshot.data, "big")
+        digest = int.from_bytes(snapshot.data[:4], "big")
         return self.snapshots[snapshot.metadata.index, digest].copy()
 
     def _start_clock(self, out: Effects) -> None:
@@ -301,12 +305,12 @@ class SimulatedMember:
         for message in messages:
             self.ledger.sent(message, self.disk.view)
             if self.chunks is not None and type(message) is InstallSnapshot:
-                self.chunks.send(message)
+                self.chunks.begin(message)
             else:
                 self.out.sends.append((message.target, message))
 
-    def _post(self, message: Message | SnapshotChunk | SnapshotChunkReply) -> None:
-        self.out.send(message.target, message)
+    def _post(self, target: int, message: object) -> None:
+        self.out.send(target, message)
 
     def frame(self, ready: Ready) -> Frame | None:
         """Return what a Ready persists, or None if that is nothing."""
@@ -348,7 +352,7 @@ class SimulatedMember:
 
     def restore(self, snapshot: Snapshot) -> None:
         """Replace the member's state with a snapshot from the leader."""
-        digest = int.from_bytes(snapshot.data, "big")
+        digest = int.from_bytes(snapshot.data[:4], "big")
         self.ledger.restored(self.id, snapshot.metadata, digest)
         self.digest = digest
         self.registers = self._registers_of(snapshot)
@@ -407,7 +411,7 @@ class SimulatedMember:
         if metadata.index != self.state.log.applied:
             return
         self.ledger.snapshotted(self.state, metadata)
-        snapshot = Snapshot(metadata, self.digest.to_bytes(4, "big"))
+        snapshot = Snapshot(metadata, self.digest.to_bytes(4, "big") * _COPIES)
         if raft.compact(snapshot, keep_entries=int(self.out.random.random() * 4)):
             self.snapshots.setdefault((metadata.index, self.digest), self.registers.copy())
             if self.disk.compact(snapshot):

@@ -1,12 +1,12 @@
-"""Chunked snapshot transfers between the nodes of a replicated object."""
+"""Chunked snapshot transfers for a member that keeps its snapshots in memory."""
 
 from collections.abc import Callable
 from itertools import count
 from typing import Any
 
-from kube_actors.raft import (
-    InstallSnapshot,
-    Raft,
+from kube_actors.raft.messages import InstallSnapshot
+from kube_actors.raft.raft import Raft
+from kube_actors.raft.snapshots import (
     SendingState,
     SnapshotBlocks,
     SnapshotChunk,
@@ -17,20 +17,26 @@ from kube_actors.raft import (
 
 
 class Transfers:
-    """One node's outgoing snapshot transfers and its incoming one."""
+    """One node's outgoing snapshot transfers and its incoming one.
 
-    def __init__(self, raft: Raft, send: Callable[[int, Any], None]) -> None:
+    ``limits`` are arguments of ``SnapshotSending``, and its ``window_bytes`` limits receiving too.
+    """
+
+    def __init__(self, raft: Raft, send: Callable[[int, Any], None], **limits: int) -> None:
+        self._limits = limits
         self._raft = raft
         self._send = send
         self._attempts = count(1)
         self._outgoing: dict[int, SnapshotSending] = {}
-        self._incoming = SnapshotReceiving(raft.id)
+        self._incoming = SnapshotReceiving(
+            raft.id, window_bytes=limits.get("window_bytes", 8 << 20)
+        )
         self._received: list[bytes] = []
 
     def begin(self, install: InstallSnapshot) -> None:
         """Start the transfer that Raft asked for."""
         source = SnapshotBlocks([install.snapshot.data])
-        sending = SnapshotSending(install, source, attempt=next(self._attempts))
+        sending = SnapshotSending(install, source, attempt=next(self._attempts), **self._limits)
         self._outgoing[install.target] = sending
         self._continue(sending)
 
