@@ -252,9 +252,6 @@ class World:
         if isinstance(question, Review):
             asked = orjson.loads(question.spec)
             return (asked["user"], asked["resourceAttributes"]["subresource"]) in self.allowed
-        if isinstance(question, Look) and question.uid:
-            same = (o for o in self.all(question.kind) if o["metadata"]["uid"] == question.uid)
-            return next(same, None)
         if isinstance(question, Look):
             return self.objects.get(self.place(question.kind, question.namespace, question.name))
         if isinstance(question, Discover):

@@ -187,14 +187,12 @@ class Remember:
 class Look:
     """A request to get one object from the API server, bypassing the cache.
 
-    The result is the object, or None if it does not exist. With a ``uid`` it must have that UID,
-    and an empty ``namespace`` then searches all namespaces.
+    The result is the object, or None if it does not exist.
     """
 
     kind: str
     namespace: str
     name: str
-    uid: str = ""
 
 
 @frozen

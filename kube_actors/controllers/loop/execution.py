@@ -7,7 +7,7 @@ event and retried with backoff. Writes are returned so that the loop can wait fo
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any, Literal, Protocol, TypeGuard
+from typing import Any, TypeGuard
 
 import anyio
 import orjson
@@ -15,10 +15,10 @@ from attrs import Factory, evolve
 
 from kube_actors._base.frozen import define
 from kube_actors.actor import ActorError, Blob
-from kube_actors.api import BUILTIN, Kinds, Object, Propagation, StatusError, UnknownKind, errors
+from kube_actors.api import BUILTIN, Object, StatusError, UnknownKind, errors
 from kube_actors.api.manifest import load_json
 from kube_actors.api.patches import json_patch, merge_patch
-from kube_actors.client import ApiRequest, ApiResponse, status_of
+from kube_actors.client import ApiRequest, Client, status_of
 from kube_actors.controllers.loop.controller import Failure
 from kube_actors.controllers.loop.effects import (
     Announce,
@@ -46,6 +46,7 @@ from kube_actors.controllers.loop.effects import (
     Write,
 )
 from kube_actors.controllers.loop.expectations import Written
+from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.controllers.loop.records import controller_uid, resource_of
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
@@ -53,78 +54,6 @@ _RACES = ("Conflict", "AlreadyExists")
 """Status reasons that only mean a stale cache, so no Warning event is emitted for them."""
 _FAILURES = (StatusError, ActorError, UnknownKind)
 """Errors that fail an effect. ``UnknownKind`` occurs if a kind was removed after discovery."""
-
-
-class Api(Protocol):
-    """The API client methods that ``Executor`` needs to make a controller's reads and writes."""
-
-    async def raw(self, request: ApiRequest) -> ApiResponse:
-        """Send a raw request and return its response, even if that is an error."""
-
-    async def discover(self) -> Kinds:
-        """Return every kind that is served now."""
-
-    async def list(
-        self,
-        kind: str,
-        namespace: str | None = None,
-        *,
-        field_selector: str = "",
-        limit: int = 0,
-    ) -> Object:
-        """List up to ``limit`` objects of a kind, in all namespaces if none is given."""
-
-    async def create(self, obj: Object) -> Object:
-        """Create an object; raises StatusError (AlreadyExists) if the name is taken."""
-
-    async def update(self, obj: Object, *, subresource: str = "") -> Object:
-        """Replace an object or its subresource; a stale resourceVersion fails with 409."""
-
-    async def patch(
-        self,
-        kind: str,
-        name: str,
-        patch: Any,
-        namespace: str | None = None,
-        *,
-        type: Literal["merge", "json", "strategic", "apply"] = "merge",
-        subresource: str = "",
-        manager: str = "",
-        force: bool = False,
-    ) -> Object:
-        """Patch an object; a wrong uid fails with 422, a stale resourceVersion with 409."""
-
-    async def delete(
-        self,
-        kind: str,
-        name: str,
-        namespace: str | None = None,
-        *,
-        grace_period_s: int | None = None,
-        propagation: Propagation | None = None,
-        uid: str | None = None,
-        resource_version: str | None = None,
-    ) -> Object:
-        """Delete an object; return the object if it is still terminating, else a Status."""
-
-    async def delete_collection(self, kind: str, namespace: str | None = None) -> Any:
-        """Delete every object of a kind in a namespace."""
-
-
-class Shown(Protocol):
-    """The part of a controller's cache that is needed to send a patch as a full update.
-
-    Some controllers' roles allow them to update a kind but not to patch it.
-    """
-
-    def updated(self, kind: str) -> bool:
-        """Check whether the controller must write this kind with updates instead of patches."""
-
-    def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Return the full cached object, or None if it is not cached.
-
-        This works only for kinds whose patches are sent as updates.
-        """
 
 
 Record = Callable[[Reference, str, str, str], None]
@@ -160,7 +89,7 @@ class Outcome:
 class Executor:
     """Executes lists of effects against the API server; safe for concurrent use."""
 
-    def __init__(self, api: Api, record: Record, view: Shown) -> None:
+    def __init__(self, api: Client, record: Record, view: InformerView) -> None:
         self._api = api
         self._view = view
         self._record = record
@@ -253,14 +182,14 @@ class Executor:
             review = {"apiVersion": api_version, "kind": question.kind, "spec": spec}
             answer = await self._api.create({**review, "metadata": {}})
             return bool(answer["status"].get("allowed"))
-        return await self._look(question.kind, question.namespace, question.name, question.uid)
+        return await self._look(question.kind, question.namespace, question.name)
 
-    async def _look(self, kind: str, namespace: str, name: str, uid: str = "") -> Object | None:
+    async def _look(self, kind: str, namespace: str, name: str) -> Object | None:
         # List by name, because several controller roles may list a kind but not get it.
         chosen = f"metadata.name={name}"
         found = await self._api.list(kind, namespace or None, field_selector=chosen)
-        items = found.get("items") or ()
-        return next((each for each in items if not uid or each["metadata"]["uid"] == uid), None)
+        items: list[Object] = found["items"]
+        return items[0] if items else None
 
     async def _single(self, effect: Write, outcome: Outcome) -> None:
         verb, kind, name = _described(effect)

@@ -237,7 +237,7 @@ async def run_loop(
     executor = Executor(client, record, view)
     loop = Loop(controller, view, queue, executor, actor.clock, expectations_timeout_s)
     for watch in controller.watches:
-        _subscribe(loop, watch, informers[watch.kind], resource_of(watch.kind))
+        informers[watch.kind].subscribe(partial(loop.on_event, resource_of(watch.kind), watch))
     async with anyio.create_task_group() as group:
         for watch in controller.watches:
             if watch.lazy:
@@ -281,7 +281,7 @@ def _custom_informer(
 ) -> Informer[Any]:
     watch = watch_of(kind)
     informer = _informer(client, kind, watch)
-    _subscribe(loop, watch, informer, kind.group_resource)
+    informer.subscribe(partial(loop.on_event, kind.group_resource, watch))
     return informer
 
 
@@ -296,10 +296,3 @@ async def _first_object(informer: Informer[Any]) -> None:
     informer.subscribe(handle)
     await informer.wait_synced()
     await appeared.wait()
-
-
-def _subscribe(loop: Loop, watch: Watch, informer: Informer[Any], resource: str) -> None:
-    def handle(old: Any, new: Any) -> None:
-        loop.on_event(resource, watch, old, new)
-
-    informer.subscribe(handle)
