@@ -70,21 +70,13 @@ def apply_children(
     ValueError for a manifest that cannot be such a child.
     """
     about = reference_to(owner)
-    reference = {
-        "apiVersion": about.api_version,
-        "kind": about.kind,
-        "name": about.name,
-        "uid": about.uid,
-        "controller": True,
-        "blockOwnerDeletion": True,
-    }
     announce = Announce(about, failed_reason="FailedApply", failed_message="{name}: {error}")
     for child in map(to_object, children):
         kind = _kind_of(child, owned)
         meta = child["metadata"]
         namespace = _namespace_of(child, kind, about.namespace)
         others = [other for other in meta.get("ownerReferences", ()) if other["uid"] != about.uid]
-        meta["ownerReferences"] = [*others, reference]
+        meta["ownerReferences"] = [*others, about.as_controller()]
         name = qualified(evolve(kind, version=child["apiVersion"].rpartition("/")[2]))
         yield (
             kind,

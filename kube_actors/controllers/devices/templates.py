@@ -27,7 +27,6 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import controlled_by
 
 POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
 _TEMPLATES = "resourceclaimtemplates"
@@ -108,7 +107,7 @@ def _claim(pod: Reference, own_name: str, template: Object) -> Object:
         "namespace": pod.namespace,
         "labels": given.get("labels"),
         "annotations": {**given.get("annotations", {}), POD_CLAIM_NAME: own_name},
-        "ownerReferences": [controlled_by(pod)],
+        "ownerReferences": [pod.as_controller()],
     }
     return {
         "apiVersion": "resource.k8s.io/v1",

@@ -15,6 +15,7 @@ from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, Propagation
+from kube_actors.api.copy_on_write import dropped
 
 
 @frozen
@@ -26,6 +27,21 @@ class Reference:
     namespace: str
     name: str
     uid: str
+
+    def to_object(self) -> dict[str, str]:
+        """Return the reference as a core/v1 ObjectReference."""
+        return {
+            "apiVersion": self.api_version,
+            "kind": self.kind,
+            "namespace": self.namespace,
+            "name": self.name,
+            "uid": self.uid,
+        }
+
+    def as_controller(self) -> Object:
+        """Return the owner reference by which this object controls another."""
+        named = dropped(self.to_object(), "namespace")
+        return {**named, "controller": True, "blockOwnerDeletion": True}
 
 
 @frozen

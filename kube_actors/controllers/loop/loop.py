@@ -221,14 +221,7 @@ async def run_loop(
     recorder = EventRecorder(client, source, actor.clock)
 
     def record(about: Reference, type_: str, reason: str, message: str) -> None:
-        involved = {
-            "apiVersion": about.api_version,
-            "kind": about.kind,
-            "namespace": about.namespace,
-            "name": about.name,
-            "uid": about.uid,
-        }
-        recorder.record(involved, type_, reason, message)
+        recorder.record(about.to_object(), type_, reason, message)
 
     informers = {watch.kind: _informer(watcher, watch.kind, watch) for watch in controller.watches}
     view = InformerView(informers, (each.kind for each in controller.watches if each.updated))

@@ -3,7 +3,7 @@
 They work on records and JSON; none calls the API.
 """
 
-from kube_actors.controllers.objects.claims import claim, controlled_by
+from kube_actors.controllers.objects.claims import claim
 from kube_actors.controllers.objects.conditions import (
     Condition,
     drop_condition,
@@ -62,7 +62,6 @@ __all__ = [
     "claim",
     "claimant",
     "claimant_keys",
-    "controlled_by",
     "drop_condition",
     "find_condition",
     "is_true",

@@ -62,22 +62,10 @@ def _remembering(selector: LabelSelector) -> Callable[[Mapping[str, str]], bool]
     return matches
 
 
-def controlled_by(owner: Reference) -> dict[str, Any]:
-    """Build a controller owner reference that points to ``owner``."""
-    return {
-        "apiVersion": owner.api_version,
-        "kind": owner.kind,
-        "name": owner.name,
-        "uid": owner.uid,
-        "controller": True,
-        "blockOwnerDeletion": True,
-    }
-
-
 def adoption(kind: str, record: Record, owner: Reference, *, finalizer: str = "") -> Patch:
     """Return a patch that makes ``owner`` an object's controller and adds ``finalizer``."""
     more = {"finalizers": [finalizer]} if finalizer else {}
-    return _owners_patch(kind, record, controlled_by(owner), more)
+    return _owners_patch(kind, record, owner.as_controller(), more)
 
 
 def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -> Patch:

@@ -13,7 +13,6 @@ import orjson
 from kube_actors.api import BUILTIN, Object, remembered
 from kube_actors.api.strategy import normalized
 from kube_actors.controllers.loop import Reference
-from kube_actors.controllers.objects.claims import controlled_by
 from kube_actors.controllers.objects.naming import safe_suffix
 
 POD_TEMPLATE_HASH = "pod-template-hash"
@@ -64,7 +63,7 @@ def pod_from(
         "name": name,
         "namespace": owner.namespace,
         "labels": {**(theirs.get("labels") or {}), **(labels or {})},
-        "ownerReferences": [controlled_by(owner)],
+        "ownerReferences": [owner.as_controller()],
     }
     if generate_name:
         meta["generateName"] = generate_name

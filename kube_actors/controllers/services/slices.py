@@ -24,7 +24,7 @@ from kube_actors.controllers.loop import (
     Watch,
     identity,
 )
-from kube_actors.controllers.objects import controlled_by, safe_suffix, suffixed
+from kube_actors.controllers.objects import safe_suffix, suffixed
 
 ENDPOINTS_MAX = 100
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -199,7 +199,7 @@ def _new(publisher: Publisher, group: Group, endpoints: list[Any], taken: set[st
             "namespace": owner.namespace,
             "labels": publisher.labels,
             **({"annotations": publisher.annotations} if publisher.annotations else {}),
-            "ownerReferences": [controlled_by(owner)],
+            "ownerReferences": [owner.as_controller()],
         },
         "addressType": group.family,
         "endpoints": endpoints,

@@ -244,7 +244,7 @@ def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
         metadata: Object = {"resourceVersion": volume.guard["resourceVersion"]}
         if volume.volume.claimed is None:
             metadata["annotations"] = {BOUND_BY_CONTROLLER: "yes"}
-        body = {"metadata": metadata, "spec": {"claimRef": _claim_reference(record)}}
+        body = {"metadata": metadata, "spec": {"claimRef": _reference(record).to_object()}}
         # The claim is reconciled again once the cache shows the volume bound to it.
         return (Patch("PersistentVolume", "", volume.name, body),)
     if not (record.claim.volume and record.completed):
@@ -280,16 +280,6 @@ def _reference(record: ClaimRecord) -> Reference:
     return Reference("v1", "PersistentVolumeClaim", record.namespace, record.name, record.uid)
 
 
-def _claim_reference(record: ClaimRecord) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaim",
-        "namespace": record.namespace,
-        "name": record.name,
-        "uid": record.uid,
-    }
-
-
 def _directory(record: ClaimRecord) -> Object:
     path = {"path": f"{DIRECTORY}/pvc-{record.uid}", "type": "DirectoryOrCreate"}
     return {"hostPath": path, **affinity(HOSTNAME, record.claim.selected_node)}
@@ -304,7 +294,7 @@ def _create_volume(
         "accessModes": list(claim.modes),
         "persistentVolumeReclaimPolicy": storage_class.policy,
         "storageClassName": claim.storage_class,
-        "claimRef": _claim_reference(record),
+        "claimRef": _reference(record).to_object(),
         **source,
     }
     if claim.block:

@@ -29,7 +29,6 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.objects import controlled_by
 
 
 @frozen
@@ -103,7 +102,7 @@ def reconcile(state: PodClaims, round_: Round) -> tuple[Effect, ...]:
 
 def _claim(pod: EphemeralPod, name: str, template: Object) -> Object:
     given = template.get("metadata") or {}
-    owner = controlled_by(Reference("v1", "Pod", pod.namespace, pod.name, pod.uid))
+    owner = Reference("v1", "Pod", pod.namespace, pod.name, pod.uid).as_controller()
     metadata = {
         "name": name,
         "namespace": pod.namespace,

@@ -22,7 +22,7 @@ from kube_actors.controllers.loop import (
     identity,
     reference_to,
 )
-from kube_actors.controllers.objects import controlled_by, template_digest, template_hash
+from kube_actors.controllers.objects import template_digest, template_hash
 
 HASH_LABEL = "controller-revision-hash"
 
@@ -98,7 +98,7 @@ def record_template(
             "namespace": owner.namespace,
             "labels": {**labels, hash_label: template_hash(digest)},
             "annotations": workload["metadata"].get("annotations") or {},
-            "ownerReferences": [controlled_by(owner)],
+            "ownerReferences": [owner.as_controller()],
         },
         "data": {"spec": {"template": {**template, "$patch": "replace"}}},
         "revision": highest + 1,

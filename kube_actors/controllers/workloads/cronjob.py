@@ -39,7 +39,6 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import (
     BY_OWNER,
     BY_UID,
-    controlled_by,
     is_true,
     owner_keys,
     write_status,
@@ -66,14 +65,8 @@ class CronChild(Record):
     @property
     def reference(self) -> dict[str, str]:
         """The Job as an entry of the CronJob's ``status.active``."""
-        return {
-            "apiVersion": "batch/v1",
-            "kind": "Job",
-            "namespace": self.namespace,
-            "name": self.name,
-            "uid": self.uid,
-            "resourceVersion": str(self.resource_version),
-        }
+        job = Reference("batch/v1", "Job", self.namespace, self.name, self.uid)
+        return {**job.to_object(), "resourceVersion": str(self.resource_version)}
 
 
 @frozen
@@ -248,7 +241,7 @@ def job_for(cronjob: Object, owner: Reference, due_s: float, zone: tzinfo = UTC)
         "namespace": owner.namespace,
         "labels": theirs.get("labels") or {},
         "annotations": {**(theirs.get("annotations") or {}), SCHEDULED: _stamp(due_s, zone)},
-        "ownerReferences": [controlled_by(owner)],
+        "ownerReferences": [owner.as_controller()],
     }
     spec = template.get("spec") or {}
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": spec}

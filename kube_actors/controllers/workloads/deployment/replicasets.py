@@ -20,7 +20,6 @@ from kube_actors.controllers.loop import (
 )
 from kube_actors.controllers.objects import (
     POD_TEMPLATE_HASH,
-    controlled_by,
     template_digest,
     template_hash,
 )
@@ -178,7 +177,7 @@ def new_replicaset(
             "namespace": meta["namespace"],
             "labels": labels,
             "annotations": wanted_annotations(deployment, scale_annotations(plan), revision),
-            "ownerReferences": [controlled_by(reference_to(deployment))],
+            "ownerReferences": [reference_to(deployment).as_controller()],
         },
         "spec": new_spec,
     }

@@ -19,7 +19,7 @@ from kube_actors.controllers.loop import (
     Round,
     independent,
 )
-from kube_actors.controllers.objects import PodRecord, controlled_by
+from kube_actors.controllers.objects import PodRecord
 from kube_actors.controllers.workloads.statefulset.plan import (
     Plan,
     StatefulState,
@@ -76,7 +76,7 @@ def _claim(template: Mapping[str, Any], name: str, plan: Plan, labels: Mapping[s
     meta = {**theirs, "name": name, "namespace": plan.owner.namespace}
     meta["labels"] = {**(theirs.get("labels") or {}), **labels}
     if _goes_with_the_set(plan):
-        meta["ownerReferences"] = [controlled_by(plan.owner)]
+        meta["ownerReferences"] = [plan.owner.as_controller()]
     spec = template.get("spec") or {}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec}
 
@@ -120,7 +120,7 @@ def _given(
         for one in claim.owners
         if one not in ours
     ]
-    owners = kept if owner is None else [*kept, controlled_by(owner)]
+    owners = kept if owner is None else [*kept, owner.as_controller()]
     body = {"metadata": {**claim.guard, "ownerReferences": owners}}
     where = (claim.namespace, claim.name)
     yield Patch("PersistentVolumeClaim", *where, body, gone_ok=True)
