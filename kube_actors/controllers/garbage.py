@@ -197,11 +197,6 @@ def _blocks(dependent: GraphNode, owner_uid: str) -> bool:
     return any(owner.uid == owner_uid and owner.block_owner_deletion for owner in dependent.owners)
 
 
-def _guarded(node: GraphNode, meta: dict[str, Any]) -> Patch:
-    body = {"metadata": {**node.guard, **meta}}
-    return Patch(node.kind, node.namespace, node.name, body, gone_ok=True)
-
-
 def _reference(owner: OwnerReference) -> dict[str, Any]:
     result: dict[str, Any] = {
         "apiVersion": owner.api_version,
@@ -219,17 +214,17 @@ def _reference(owner: OwnerReference) -> dict[str, Any]:
 def _without_owners(node: GraphNode, uids: Iterable[str]) -> Patch:
     gone = frozenset(uids)
     rest = [_reference(owner) for owner in node.owners if owner.uid not in gone]
-    return _guarded(node, {"ownerReferences": rest or None})
+    return node.patch(node.kind, metadata={"ownerReferences": rest or None})
 
 
 def _unblocked(node: GraphNode) -> Patch:
     owners = [{**_reference(owner), "blockOwnerDeletion": False} for owner in node.owners]
-    return _guarded(node, {"ownerReferences": owners})
+    return node.patch(node.kind, metadata={"ownerReferences": owners})
 
 
 def _without_finalizer(node: GraphNode, finalizer: str) -> Patch:
     rest = [name for name in node.finalizers if name != finalizer]
-    return _guarded(node, {"finalizers": rest or None})
+    return node.patch(node.kind, metadata={"finalizers": rest or None})
 
 
 def _let_go(state: GraphState) -> tuple[Effect, ...]:

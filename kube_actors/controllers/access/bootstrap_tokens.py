@@ -18,7 +18,6 @@ from kube_actors.controllers.loop import (
     Controller,
     Delete,
     Effect,
-    Patch,
     Record,
     RequeueAfter,
     Round,
@@ -116,8 +115,7 @@ def sign(state: Signing, round_: Round) -> tuple[Effect, ...]:
     if not info.kubeconfig or wanted == info.signatures:
         return ()
     gone = dict.fromkeys(key for key in info.signatures if key not in wanted)
-    body = {"metadata": info.guard, "data": {**gone, **wanted}}
-    return (Patch("ConfigMap", info.namespace, info.name, body, gone_ok=True),)
+    return (info.patch("ConfigMap", data={**gone, **wanted}),)
 
 
 def _token(view: View, key: str) -> BootstrapToken | None:

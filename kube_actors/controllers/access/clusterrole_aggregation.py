@@ -17,7 +17,6 @@ from kube_actors.controllers.loop import (
     Controller,
     Effect,
     Key,
-    Patch,
     Record,
     Round,
     View,
@@ -80,8 +79,7 @@ def reconcile(state: AggregationState, _round: Round) -> tuple[Effect, ...]:
     role = state.role
     if role.rules == state.wanted:
         return ()
-    body = {"metadata": role.guard, "rules": orjson.loads(state.wanted)}
-    return (Patch("ClusterRole", "", role.name, body, gone_ok=True),)
+    return (role.patch("ClusterRole", rules=orjson.loads(state.wanted)),)
 
 
 CLUSTERROLE_AGGREGATION: Controller[AggregationState] = Controller(

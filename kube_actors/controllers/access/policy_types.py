@@ -11,7 +11,6 @@ from kube_actors.controllers.loop import (
     Controller,
     Effect,
     Key,
-    Patch,
     Record,
     Round,
     View,
@@ -59,8 +58,7 @@ def reconcile(policy: PolicyRecord, _round: Round) -> tuple[Effect, ...]:
     found = [{"fieldRef": place, "warning": text} for place, text in policy.warnings]
     checking = {"expressionWarnings": found or None}
     status = {"observedGeneration": policy.generation, "typeChecking": checking}
-    body = {"metadata": policy.guard, "status": status}
-    return (Patch(_KIND, "", policy.name, body, subresource="status", gone_ok=True),)
+    return (policy.patch(_KIND, "status", status=status),)
 
 
 POLICY_TYPES: Controller[PolicyRecord] = Controller(

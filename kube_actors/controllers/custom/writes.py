@@ -24,12 +24,10 @@ def qualified(kind: Kind) -> str:
 
 def set_finalizers(kind: Kind, record: Cached, finalizers: Sequence[str]) -> Patch:
     """Replace an object's finalizers, unless the object has changed since it was cached."""
-    body = {"metadata": {**record.guard, "finalizers": list(finalizers)}}
+    patch = record.patch(qualified(kind), metadata={"finalizers": list(finalizers)})
     about = reference_to(orjson.loads(record.json))
     announce = Announce(about, failed_reason="FailedFinalizer", failed_message="{error}")
-    return Patch(
-        qualified(kind), record.namespace, record.name, body, gone_ok=True, announce=announce
-    )
+    return evolve(patch, announce=announce)
 
 
 def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:

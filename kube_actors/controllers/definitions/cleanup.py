@@ -88,8 +88,7 @@ def _told(
     status = with_condition(
         definition["status"], "Terminating", holds, reason, message, round_.timestamp
     )
-    body = {"metadata": state.guard, "status": {"conditions": status["conditions"]}}
-    return Patch(KIND, "", state.name, body, subresource="status", gone_ok=True)
+    return state.patch(KIND, "status", status={"conditions": status["conditions"]})
 
 
 def _let_go(
@@ -99,8 +98,7 @@ def _let_go(
     if rest and _reason(definition) != told[0]:
         # Other finalizers keep the CRD, so first report that its custom resources are gone.
         return (_told(state, definition, False, *told, round_),)
-    body = {"metadata": {**state.guard, "finalizers": rest or None}}
-    return (Patch(KIND, "", state.name, body, gone_ok=True),)
+    return (state.patch(KIND, metadata={"finalizers": rest or None}),)
 
 
 DEFINITION_CLEANUP: Controller[Whole] = Controller(

@@ -7,7 +7,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.definitions import accept_names, approval_condition
 from kube_actors.controllers.definitions.record import KIND, definition_record
-from kube_actors.controllers.loop import Controller, Effect, Key, Patch, Round, View, Watch, Whole
+from kube_actors.controllers.loop import Controller, Effect, Key, Round, View, Watch, Whole
 
 
 @frozen
@@ -42,8 +42,7 @@ def reconcile(state: GroupState, round_: Round) -> tuple[Effect, ...]:
     ):
         wanted = approval_condition(obj, status, round_.timestamp)
         if wanted != obj["status"]:
-            body = {"metadata": record.guard, "status": _changes(obj["status"], wanted)}
-            effects.append(Patch(KIND, "", record.name, body, subresource="status", gone_ok=True))
+            effects.append(record.patch(KIND, "status", status=_changes(obj["status"], wanted)))
     return tuple(effects)
 
 

@@ -14,7 +14,6 @@ from kube_actors.controllers.loop import (
     Create,
     Effect,
     Emit,
-    Patch,
     Record,
     Reference,
     Round,
@@ -27,6 +26,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
+from kube_actors.controllers.objects import patch_pod_status
 
 POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
 _TEMPLATES = "resourceclaimtemplates"
@@ -88,10 +88,7 @@ def reconcile(state: PodClaimTemplates, _round: Round) -> tuple[Effect, ...]:
         )
         told.append({"name": own_name, "resourceClaimName": claim["metadata"]["name"]})
     if told:
-        body = {"metadata": {"uid": pod.uid}, "status": {"resourceClaimStatuses": told}}
-        effects.append(
-            Patch("Pod", pod.namespace, pod.name, body, "strategic", "status", gone_ok=True)
-        )
+        effects.append(patch_pod_status(pod, {"resourceClaimStatuses": told}))
     return tuple(effects)
 
 

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from functools import lru_cache
-from typing import Any
+from typing import Any, Literal
 
 import orjson
 from attrs import field
@@ -17,6 +17,7 @@ from attrs import field
 from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Object, UnknownKind, shared_labels
 from kube_actors.api.manifest import kept_json
+from kube_actors.controllers.loop.effects import Patch
 
 
 @frozen
@@ -36,6 +37,24 @@ class Record:
     def guard(self) -> dict[str, str]:
         """The UID and resourceVersion to put in a patch, so that it fails if the object changed."""
         return {"uid": self.uid, "resourceVersion": str(self.resource_version)}
+
+    def patch(
+        self,
+        kind: str,
+        subresource: str = "",
+        *,
+        type: Literal["merge", "strategic"] = "merge",
+        any_version: bool = False,
+        metadata: Mapping[str, Any] | None = None,
+        **fields: Any,
+    ) -> Patch:
+        """Return a patch of the object's top-level ``fields``, which does nothing if it is gone.
+
+        It fails if the object has changed or, with ``any_version``, only if it was replaced.
+        """
+        guard = {"uid": self.uid} if any_version else self.guard
+        body = {"metadata": {**guard, **(metadata or {})}, **fields}
+        return Patch(kind, self.namespace, self.name, body, type, subresource, gone_ok=True)
 
 
 @frozen

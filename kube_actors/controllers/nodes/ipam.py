@@ -17,7 +17,6 @@ from kube_actors.controllers.loop import (
     Effect,
     Emit,
     Key,
-    Patch,
     Record,
     Reference,
     Remember,
@@ -96,8 +95,7 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
         taken.add(block)
         first = ipv6_counterpart(str(block)) if state.ipv6_alone else str(block)
         spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
-        body = {"metadata": {"uid": node.uid}, "spec": spec}
-        patches.append(Patch("Node", "", node.name, body, gone_ok=True))
+        patches.append(node.patch("Node", any_version=True, spec=spec))
     return (Remember(tuple(given.items())), Together(tuple(patches)), *lacking)
 
 

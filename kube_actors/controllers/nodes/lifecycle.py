@@ -12,7 +12,6 @@ from kube_actors.controllers.loop import (
     Controller,
     Effect,
     Emit,
-    Patch,
     Reference,
     RequeueAfter,
     Round,
@@ -69,8 +68,7 @@ def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
     taints = retainted(node.taints, wanted, round_.timestamp)
     tainting: list[Effect] = []
     if taints is not None:
-        body = {"metadata": node.guard, "spec": {"taints": taints}}
-        tainting.append(Patch("Node", "", node.name, body, gone_ok=True))
+        tainting.append(node.patch("Node", spec={"taints": taints}))
     effects += independent(tainting, _mark_pods(state, round_) if node.ready in _LOST else ())
     if node.ready in _LOST:
         effects.append(RequeueAfter(state.grace.monitor_s))
@@ -81,8 +79,7 @@ def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
 
 def _declare_dead(node: NodeRecord, round_: Round) -> tuple[Effect, ...]:
     status = {"conditions": silent_conditions(node, round_.timestamp)}
-    body = {"metadata": node.guard, "status": status}
-    patch = Patch("Node", "", node.name, body, subresource="status", gone_ok=True)
+    patch = node.patch("Node", "status", status=status)
     if node.ready != "True":
         return (patch,)
     reference = Reference("v1", "Node", "", node.name, node.uid)

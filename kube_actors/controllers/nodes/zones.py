@@ -126,8 +126,7 @@ def _tainted(node: ZoneNode, round_: Round, *, evict: bool) -> Patch:
     if evict:
         key = lost_key(node.ready)
         taints.append({"key": key, "effect": "NoExecute", "timeAdded": round_.timestamp})
-    body = {"metadata": node.guard, "spec": {"taints": taints}}
-    return Patch("Node", "", node.name, body, gone_ok=True)
+    return node.patch("Node", spec={"taints": taints})
 
 
 def _well(node: ZoneNode) -> tuple[str, ...]:

@@ -80,8 +80,8 @@ def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -
 def _owners_patch(
     kind: str, record: Record, reference: dict[str, Any], more: dict[str, Any]
 ) -> Patch:
-    body = {"metadata": {"uid": record.uid, "ownerReferences": [reference], **more}}
-    return Patch(kind, record.namespace, record.name, body, type="strategic", gone_ok=True)
+    metadata = {"ownerReferences": [reference], **more}
+    return record.patch(kind, type="strategic", any_version=True, metadata=metadata)
 
 
 def may_adopt(answer: Object | None, owner_uid: str) -> bool:

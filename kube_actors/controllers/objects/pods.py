@@ -104,16 +104,7 @@ def patch_pod_status(pod: Record, status: Mapping[str, Any]) -> Patch:
     Its only precondition is the UID. The resource version is left out because the kubelet writes
     the same status.
     """
-    body = {"metadata": {"uid": pod.uid}, "status": status}
-    return Patch(
-        "Pod",
-        pod.namespace,
-        pod.name,
-        body,
-        type="strategic",
-        subresource="status",
-        gone_ok=True,
-    )
+    return pod.patch("Pod", "status", type="strategic", any_version=True, status=status)
 
 
 def _deletion_cost(meta: Mapping[str, Any]) -> int:

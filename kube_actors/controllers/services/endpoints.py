@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import orjson
+from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
@@ -19,7 +20,6 @@ from kube_actors.controllers.loop import (
     Create,
     Delete,
     Effect,
-    Patch,
     Record,
     Reference,
     Round,
@@ -99,16 +99,10 @@ def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
     if same:
         return ()
     gone = dict.fromkeys(key for key in existing.labels if key not in labels)
-    meta: dict[str, Any] = {
-        **existing.guard,
-        "labels": {**gone, **labels},
-        "annotations": {OVER_CAPACITY: over or None},
-    }
-    body = {"metadata": meta, "subsets": wanted}
+    meta = {"labels": {**gone, **labels}, "annotations": {OVER_CAPACITY: over or None}}
     text = f"Failed to update endpoint {key}: {{error}}"
     failed = Announce(about, failed_reason="FailedToUpdateEndpoint", failed_message=text)
-    where = (existing.namespace, existing.name)
-    return (Patch("Endpoints", *where, body, gone_ok=True, announce=failed),)
+    return (evolve(existing.patch("Endpoints", metadata=meta, subsets=wanted), announce=failed),)
 
 
 def _new(service: ServiceRecord, wanted: list[Any], labels: dict[str, str], over: str) -> Object:

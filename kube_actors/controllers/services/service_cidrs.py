@@ -91,8 +91,7 @@ def reconcile(state: Blocks, round_: Round) -> tuple[Effect, ...]:
 
 
 def _finalized(kept: Block, finalizers: list[str]) -> Patch:
-    body = {"metadata": {**kept.guard, "finalizers": finalizers or None}}
-    return Patch("ServiceCIDR", "", kept.name, body, gone_ok=True)
+    return kept.patch("ServiceCIDR", metadata={"finalizers": finalizers or None})
 
 
 def _said(kept: Block, round_: Round, status: str, reason: str, text: str) -> tuple[Effect, ...]:

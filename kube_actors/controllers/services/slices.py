@@ -156,8 +156,7 @@ def _group_effects(
         if not kept and (needed or place > 0):
             yield _remove(slice_)
         elif (relabelled := _relabelled(slice_, publisher)) or kept != before:
-            body = {"metadata": {**slice_.guard, **relabelled}, "endpoints": kept}
-            yield Patch("EndpointSlice", slice_.namespace, slice_.name, body, gone_ok=True)
+            yield slice_.patch("EndpointSlice", metadata=relabelled, endpoints=kept)
     fresh = list(left.values())
     empty = not needed and not slices
     for start in range(0, max(len(fresh), 1 if empty else 0), ENDPOINTS_MAX):

@@ -265,15 +265,7 @@ def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
 
 
 def _claim_status(record: ClaimRecord, status: Object) -> Patch:
-    body = {"metadata": {"uid": record.uid}, "status": status}
-    return Patch(
-        "PersistentVolumeClaim",
-        record.namespace,
-        record.name,
-        body,
-        subresource="status",
-        gone_ok=True,
-    )
+    return record.patch("PersistentVolumeClaim", "status", any_version=True, status=status)
 
 
 def _reference(record: ClaimRecord) -> Reference:

@@ -6,9 +6,8 @@ to their provisioner. If nothing can apply the policy, the volume becomes Failed
 """
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
 from kube_actors.api.storage import Claim
-from kube_actors.controllers.loop import Delete, Effect, Emit, Look, Patch, Reference, Round
+from kube_actors.controllers.loop import Delete, Effect, Emit, Look, Reference, Round
 from kube_actors.controllers.storage.records import BOUND_BY_CONTROLLER, VolumeRecord
 
 _KIND = "PersistentVolume"
@@ -47,11 +46,10 @@ def sync_volume(state: VolumeState, round_: Round) -> tuple[Effect, ...]:
     # The claim is bound to another volume, and that binding never changes.
     if record.provisioner and record.policy == "Delete":
         return _reclaimed(record)
-    body: Object = {"metadata": record.guard, "spec": {"claimRef": {"uid": None}}}
     if record.chosen:
-        metadata = {**record.guard, "annotations": {BOUND_BY_CONTROLLER: None}}
-        body = {"metadata": metadata, "spec": {"claimRef": None}}
-    return (Patch(_KIND, "", record.name, body, gone_ok=True),)
+        metadata = {"annotations": {BOUND_BY_CONTROLLER: None}}
+        return (record.patch(_KIND, metadata=metadata, spec={"claimRef": None}),)
+    return (record.patch(_KIND, spec={"claimRef": {"uid": None}}),)
 
 
 def _reclaimed(record: VolumeRecord) -> tuple[Effect, ...]:
@@ -69,5 +67,5 @@ def _reclaimed(record: VolumeRecord) -> tuple[Effect, ...]:
 def _in_phase(record: VolumeRecord, phase: str, message: str | None = None) -> tuple[Effect, ...]:
     if phase == record.phase:
         return ()
-    body = {"metadata": {"uid": record.uid}, "status": {"phase": phase, "message": message}}
-    return (Patch(_KIND, "", record.name, body, subresource="status", gone_ok=True),)
+    status = {"phase": phase, "message": message}
+    return (record.patch(_KIND, "status", any_version=True, status=status),)

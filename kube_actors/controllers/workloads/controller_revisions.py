@@ -16,7 +16,6 @@ from kube_actors.controllers.loop import (
     Create,
     Delete,
     Effect,
-    Patch,
     Record,
     controller_uid,
     identity,
@@ -87,8 +86,7 @@ def record_template(
     if mine is not None:
         if mine.revision == highest:
             return ()
-        body = {"metadata": mine.guard, "revision": highest + 1}
-        return (Patch("ControllerRevision", mine.namespace, mine.name, body, gone_ok=True),)
+        return (mine.patch("ControllerRevision", revision=highest + 1),)
     labels = (template.get("metadata") or {}).get("labels") or {}
     revision = {
         "apiVersion": "apps/v1",

@@ -13,7 +13,6 @@ from kube_actors.controllers.loop import (
     Effect,
     Key,
     Look,
-    Patch,
     Record,
     Round,
     Together,
@@ -57,15 +56,7 @@ def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, .
     """
     body = {"$deleteFromPrimitiveList/finalizers": [TRACKING]}
     patches = tuple(
-        Patch(
-            "Pod",
-            pod.namespace,
-            pod.name,
-            {"metadata": {**(pod.guard if as_seen else {"uid": pod.uid}), **body}},
-            type="strategic",
-            gone_ok=True,
-        )
-        for pod in pods
+        pod.patch("Pod", type="strategic", any_version=not as_seen, metadata=body) for pod in pods
     )
     return (Together(patches),) if patches else ()
 

@@ -121,6 +121,4 @@ def _given(
         if one not in ours
     ]
     owners = kept if owner is None else [*kept, owner.as_controller()]
-    body = {"metadata": {**claim.guard, "ownerReferences": owners}}
-    where = (claim.namespace, claim.name)
-    yield Patch("PersistentVolumeClaim", *where, body, gone_ok=True)
+    yield claim.patch("PersistentVolumeClaim", metadata={"ownerReferences": owners})

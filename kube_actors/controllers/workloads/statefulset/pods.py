@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kube_actors.controllers.loop import Announce, Create, Delete, Effect, Patch
+from kube_actors.controllers.loop import Announce, Create, Delete, Effect
 from kube_actors.controllers.objects import PodRecord, pod_from
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
 from kube_actors.controllers.workloads.statefulset.claims import claim_names, missing_claims
@@ -31,8 +31,7 @@ def named(pod: PodRecord) -> list[Effect]:
     if pod.labels.get(POD_NAME) == pod.name or pod.deleting:
         return []
     labels = {POD_NAME: pod.name, POD_INDEX: str(ordinal_of(pod.name))}
-    body = {"metadata": {"uid": pod.uid, "labels": labels}}
-    return [Patch("Pod", pod.namespace, pod.name, body, gone_ok=True)]
+    return [pod.patch("Pod", any_version=True, metadata={"labels": labels})]
 
 
 def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
