@@ -22,6 +22,7 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     attribute_index,
+    bare,
     identity,
     key_of,
     own_key,
@@ -104,10 +105,6 @@ def _encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode("ascii")
 
 
-def _account(obj: Object) -> Record:
-    return Record(*identity(obj))
-
-
 def _keys_of_account(view: View, old: Record | None, new: Record | None) -> list[str]:
     account = new if new is not None else old
     if account is None or old == new:
@@ -140,7 +137,7 @@ def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[TokenS
                 field_selector=f"type={TYPE}",
                 updated=True,
             ),
-            Watch("serviceaccounts", _account, _keys_of_account),
+            Watch("serviceaccounts", bare, _keys_of_account),
         ),
         gather=gather,
         reconcile=reconcile,

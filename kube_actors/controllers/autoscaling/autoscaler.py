@@ -54,11 +54,11 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     Whole,
+    identity,
     independent,
     own_key,
     reference_to,
     split_key,
-    whole,
 )
 from kube_actors.controllers.objects import scale_path, set_condition, write_status
 
@@ -298,9 +298,7 @@ def _resize(judged: _Evaluation, path: str, scale: Object, wanted: int, why: str
 
 def autoscaler_record(obj: Object) -> Autoscaler:
     """Build the cache record of an HPA: the full object and its spec."""
-    kept = whole(obj)
-    where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
-    return Autoscaler(*where, kept.blob, kept_json(obj.get("spec") or {}))
+    return Autoscaler(*identity(obj), kept_json(obj), kept_json(obj.get("spec") or {}))
 
 
 def _target(autoscaler: Autoscaler) -> tuple[str, ...]:

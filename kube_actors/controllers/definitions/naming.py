@@ -3,18 +3,10 @@
 Two CRDs therefore never get the same name, and a freed name passes at once to a waiting CRD.
 """
 
-from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.definitions import accept_names, approval_condition
 from kube_actors.controllers.definitions.record import KIND, definition_record
 from kube_actors.controllers.loop import Controller, Effect, Key, Round, View, Watch, Whole
-
-
-@frozen
-class GroupState:
-    """All CRDs of one API group."""
-
-    definitions: tuple[Whole, ...]
 
 
 def _groups(record: Whole) -> tuple[str, ...]:
@@ -27,18 +19,18 @@ def group_keys(_view: View, old: Whole | None, new: Whole | None) -> tuple[Key, 
     return () if record is None or old == new else _groups(record)
 
 
-def gather(view: View, key: Key) -> GroupState | None:
+def gather(view: View, key: Key) -> list[Whole] | None:
     """Collect the CRDs of an API group, sorted by name."""
     found = view.indexed(KIND, "group", key)
-    return GroupState(tuple(sorted(found, key=lambda each: each.name))) if found else None
+    return sorted(found, key=lambda each: each.name) or None
 
 
-def reconcile(state: GroupState, round_: Round) -> tuple[Effect, ...]:
+def reconcile(definitions: list[Whole], round_: Round) -> tuple[Effect, ...]:
     """Decide which names each CRD of an API group may use, and patch each status that changed."""
-    objects = [each.object() for each in state.definitions]
+    objects = [each.object() for each in definitions]
     effects = []
     for record, obj, status in zip(
-        state.definitions, objects, accept_names(objects, round_.timestamp), strict=True
+        definitions, objects, accept_names(objects, round_.timestamp), strict=True
     ):
         wanted = approval_condition(obj, status, round_.timestamp)
         if wanted != obj["status"]:
@@ -52,7 +44,7 @@ def _changes(old: Object, new: Object) -> Object:
     return {**new, "acceptedNames": names}
 
 
-DEFINITION_NAMING: Controller[GroupState] = Controller(
+DEFINITION_NAMING: Controller[list[Whole]] = Controller(
     name="crd-naming",
     account="customresourcedefinition-controller",
     watches=(Watch(KIND, definition_record, group_keys, {"group": _groups}),),

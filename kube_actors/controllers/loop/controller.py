@@ -213,6 +213,11 @@ def own_key(_view: View, old: Any, new: Any) -> tuple[Key, ...]:
     return (key_of(record.namespace, record.name),)
 
 
+def changed_key(view: View, old: Any, new: Any) -> tuple[Key, ...]:
+    """Map an event to the object's own key, unless its cache record stays the same."""
+    return () if old == new else own_key(view, old, new)
+
+
 def key_of(namespace: str, name: str) -> Key:
     """Return the key ``namespace/name``, or just the name for a cluster-scoped object."""
     return f"{namespace}/{name}" if namespace else name

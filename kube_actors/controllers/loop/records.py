@@ -95,6 +95,11 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
     )
 
 
+def bare(obj: Object) -> Record:
+    """Build a cache record that holds only the object's identity."""
+    return Record(*identity(obj))
+
+
 def whole(obj: Object) -> Whole:
     """Build a cache record that holds the full object as JSON bytes."""
     return Whole(*identity(obj), kept_json(obj))

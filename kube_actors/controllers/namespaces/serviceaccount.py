@@ -9,11 +9,10 @@ from kube_actors.controllers.loop import (
     Controller,
     Create,
     Effect,
-    Record,
     Round,
     View,
     Watch,
-    identity,
+    bare,
 )
 from kube_actors.controllers.namespaces.active_namespaces import (
     NamespaceRecord,
@@ -54,16 +53,12 @@ def reconcile(state: NamespaceAccount, _round: Round) -> tuple[Effect, ...]:
     return (Create(account, exists_ok=True),)
 
 
-def _record(obj: dict[str, object]) -> Record:
-    return Record(*identity(obj))
-
-
 SERVICE_ACCOUNT: Controller[NamespaceAccount] = Controller(
     name="serviceaccount",
     account="service-account-controller",
     watches=(
         Watch("namespaces", namespace_record, namespace_keys),
-        Watch("serviceaccounts", _record, namespace_of_object),
+        Watch("serviceaccounts", bare, namespace_of_object),
     ),
     gather=gather,
     reconcile=reconcile,

@@ -97,8 +97,7 @@ def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
     if state.heading == UNBOUND:
         return _fail_and_remove(state.pods, {})
     if state.node is not None:
-        keys = [taint["key"] for taint in state.node.taints]
-        dead = OUT_OF_SERVICE in keys and state.node.ready != "True"
+        dead = _out_of_service(state.node) and state.node.ready != "True"
         return _fail_and_remove([pod for pod in state.pods if pod.deleting], {}) if dead else ()
     # A pod may be bound before its node is cached, so its quarantine starts at its creation at the
     # earliest.

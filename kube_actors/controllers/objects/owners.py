@@ -9,15 +9,16 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Kind, Object, StatusError
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Key,
     View,
     Whole,
     attribute_index,
+    identity,
     key_of,
     split_key,
-    whole,
 )
 
 BY_UID = {"uid": attribute_index("uid")}
@@ -37,9 +38,8 @@ class Claimant(Whole):
 
 def claimant(obj: Object) -> Claimant:
     """Build a workload's cache record: the full object and its parsed selector."""
-    kept, selector = whole(obj), workload_selector((obj.get("spec") or {}).get("selector"))
-    where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
-    return Claimant(*where, kept.blob, selector)
+    selector = workload_selector((obj.get("spec") or {}).get("selector"))
+    return Claimant(*identity(obj), kept_json(obj), selector)
 
 
 def orphan_in(record: Any) -> tuple[str, ...]:

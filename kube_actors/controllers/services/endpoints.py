@@ -25,8 +25,8 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    changed_key,
     identity,
-    own_key,
     split_key,
 )
 from kube_actors.controllers.services import backends
@@ -159,18 +159,12 @@ def _address(service: ServiceRecord, pod: BackendPod, address: str) -> dict[str,
     return result
 
 
-def _endpoints_keys(
-    view: View, old: EndpointsRecord | None, new: EndpointsRecord | None
-) -> tuple[str, ...]:
-    return () if old == new else own_key(view, old, new)
-
-
 ENDPOINTS: Controller[ServiceState] = Controller(
     name="endpoints",
     account="endpoint-controller",
     watches=(
         *backends.WATCHES,
-        Watch("endpoints", endpoints_record, _endpoints_keys, updated=True),
+        Watch("endpoints", endpoints_record, changed_key, updated=True),
     ),
     gather=gather,
     reconcile=reconcile,

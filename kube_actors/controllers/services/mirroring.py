@@ -21,8 +21,8 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    changed_key,
     identity,
-    own_key,
     split_key,
 )
 from kube_actors.controllers.services.slices import (
@@ -146,17 +146,13 @@ def _skipped(owner: Reference, subsets: Sequence[Mapping[str, Any]]) -> Iterator
         yield Emit(owner, "TooManyAddressesToMirror", text, "Warning")
 
 
-def _changed(view: View, old: Any, new: Any) -> tuple[str, ...]:
-    return () if old == new else own_key(view, old, new)
-
-
 ENDPOINTSLICE_MIRRORING: Controller[Mirror] = Controller(
     name="endpointslicemirroring",
     source="endpoint-slice-mirroring-controller",
     account="endpointslicemirroring-controller",
     watches=(
-        Watch("endpoints", mirrored_endpoints, _changed),
-        Watch("services", unselecting, _changed),
+        Watch("endpoints", mirrored_endpoints, changed_key),
+        Watch("services", unselecting, changed_key),
         slice_watch(MANAGER),
     ),
     gather=gather,

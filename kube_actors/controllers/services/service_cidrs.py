@@ -19,6 +19,7 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    bare,
     identity,
     own_key,
 )
@@ -63,11 +64,6 @@ def block(obj: Object) -> Block:
     deleting = bool(meta.get("deletionTimestamp"))
     finalizers = tuple(meta.get("finalizers") or ())
     return Block(*identity(obj), networks, finalizers, obj.get("status") or {}, deleting)
-
-
-def address(obj: Object) -> Record:
-    """Build the cache record of an IPAddress, whose name is the address."""
-    return Record(*identity(obj))
 
 
 def _within(name: str, blocks: Sequence[Block]) -> bool:
@@ -131,7 +127,7 @@ SERVICE_CIDRS: Controller[Blocks] = Controller(
     account="service-cidrs-controller",
     watches=(
         Watch("servicecidrs", block, _keys),
-        Watch("ipaddresses", address, _keys_of_address),
+        Watch("ipaddresses", bare, _keys_of_address),
     ),
     gather=gather,
     reconcile=reconcile,

@@ -13,6 +13,7 @@ from attrs import asdict, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError, new_condition
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Controller,
@@ -36,7 +37,6 @@ from kube_actors.controllers.loop import (
     reference_to,
     seconds,
     split_key,
-    whole,
 )
 from kube_actors.controllers.objects import (
     BY_UID,
@@ -120,9 +120,7 @@ def _selector(budget: Object) -> LabelSelector | None:
 
 def budget_record(obj: Object) -> BudgetRecord:
     """Build a PodDisruptionBudget's cache record: the full object and its parsed selector."""
-    kept = whole(obj)
-    where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
-    return BudgetRecord(*where, kept.blob, _selector(obj))
+    return BudgetRecord(*identity(obj), kept_json(obj), _selector(obj))
 
 
 def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:

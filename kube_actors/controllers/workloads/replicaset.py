@@ -7,7 +7,8 @@ the pods before this reconcile's changes.
 """
 
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import orjson
@@ -123,25 +124,22 @@ def _siblings(view: View, replicaset: ReplicaSetRecord) -> Sequence[ReplicaSetRe
     return view.indexed("replicasets", "owner_uid", replicaset.owner_uid)
 
 
-def _gather_of(kind: str) -> Callable[[View, Key], ReplicaSetState | None]:
-    def gather(view: View, key: Key) -> ReplicaSetState | None:
-        """Collect a set, its pods, adoptable orphans and its siblings' pod counts per node."""
-        namespace, name = split_key(key)
-        replicaset = view.get(kind, namespace, name)
-        if replicaset is None:
-            return None
-        owned = tuple(view.indexed("pods", "owner_uid", replicaset.uid))
-        orphans = tuple(view.indexed("pods", "orphan", namespace))
-        related: dict[str, int] = {}
-        active = sum(1 for pod in owned if pod.active)
-        if active > replicaset.replicas:
-            for sibling in _siblings(view, replicaset):
-                for pod in view.indexed("pods", "owner_uid", sibling.uid):
-                    if pod.active and pod.node:
-                        related[pod.node] = related.get(pod.node, 0) + 1
-        return ReplicaSetState(replicaset, owned, orphans, related)
-
-    return gather
+def _gather(kind: str, view: View, key: Key) -> ReplicaSetState | None:
+    """Collect a set, its pods, adoptable orphans and its siblings' pod counts per node."""
+    namespace, name = split_key(key)
+    replicaset = view.get(kind, namespace, name)
+    if replicaset is None:
+        return None
+    owned = tuple(view.indexed("pods", "owner_uid", replicaset.uid))
+    orphans = tuple(view.indexed("pods", "orphan", namespace))
+    related: dict[str, int] = {}
+    active = sum(1 for pod in owned if pod.active)
+    if active > replicaset.replicas:
+        for sibling in _siblings(view, replicaset):
+            for pod in view.indexed("pods", "owner_uid", sibling.uid):
+                if pod.active and pod.node:
+                    related[pod.node] = related.get(pod.node, 0) + 1
+    return ReplicaSetState(replicaset, owned, orphans, related)
 
 
 def reconcile(state: ReplicaSetState, round_: Round) -> tuple[Effect, ...]:
@@ -254,7 +252,7 @@ def _controller(name: str, kind: str) -> Controller[ReplicaSetState]:
             Watch(kind, replicaset_record, own_key, by, updated=True),
             Watch("pods", pod_record, claimant_keys(kind), pods),
         ),
-        gather=_gather_of(kind),
+        gather=partial(_gather, kind),
         reconcile=reconcile,
         idle_without=kind,
         workers=5,

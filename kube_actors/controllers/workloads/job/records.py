@@ -10,6 +10,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, decimal_of
+from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Record,
     Reference,
@@ -19,7 +20,6 @@ from kube_actors.controllers.loop import (
     labels_of,
     reference_to,
     seconds,
-    whole,
 )
 from kube_actors.controllers.objects import FINISHED_PHASES, find_condition, ready_since_s
 
@@ -121,11 +121,8 @@ class JobState:
 def job_record(obj: Object) -> JobRecord:
     """Build a Job's cache record, which holds the full object."""
     manual = bool((obj.get("spec") or {}).get("manualSelector"))
-    kept = whole(obj)
-    where = kept.namespace if manual else ""
-    return JobRecord(
-        kept.namespace, kept.name, kept.uid, kept.resource_version, kept.blob, manual_in=where
-    )
+    manual_in = obj["metadata"].get("namespace", "") if manual else ""
+    return JobRecord(*identity(obj), kept_json(obj), manual_in)
 
 
 def job_pod(obj: Object) -> JobPod:
