@@ -8,7 +8,6 @@ counts its active and terminating pods.
 """
 
 from collections.abc import Sequence
-from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
@@ -42,6 +41,7 @@ from kube_actors.controllers.workloads.deployment.replicasets import RevisionRec
 from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState, survey
 from kube_actors.controllers.workloads.deployment.scaling import (
     resize,
+    resize_all,
     scale_changed,
     scale_effects,
 )
@@ -76,7 +76,7 @@ def reconcile(state: DeploymentState, round_: Round) -> tuple[Effect, ...]:
         return ()
     if deployment["metadata"].get("deletionTimestamp"):
         situation = survey(deployment, state.owned)
-        return write_status(deployment, _plain(situation, round_))
+        return write_status(deployment, statuses.base_status(situation, round_))
     owner, owned = reference_to(deployment), state.owned
     claims = claim("ReplicaSet", owner, selector, owned, state.orphans, round_)
     if claims:
@@ -94,14 +94,8 @@ def reconcile(state: DeploymentState, round_: Round) -> tuple[Effect, ...]:
     return _recreate(situation, round_)
 
 
-def _plain(situation: RolloutState, round_: Round) -> dict[str, Any]:
-    return statuses.base_status(situation.deployment, situation.new, situation.everything, round_)
-
-
 def _write_rollout(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
-    status = statuses.rollout_status(
-        situation.deployment, situation.new, situation.everything, round_
-    )
+    status = statuses.rollout_status(situation, round_)
     after_s = statuses.recheck_after_s(situation.deployment, status, round_)
     later = () if after_s is None else (RequeueAfter(after_s),)
     return (*write_status(situation.deployment, status), *later)
@@ -115,7 +109,7 @@ def _follow_scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     ]
     if effects:
         return tuple(effects)
-    status = write_status(situation.deployment, _plain(situation, round_))
+    status = write_status(situation.deployment, statuses.base_status(situation, round_))
     return independent(*_clean_up(situation), status)
 
 
@@ -133,22 +127,14 @@ def _roll(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
         return (*resize(situation, new, wanted), *status)
     smaller = rollout.scale_down_old(situation.plan, new.size, old_sizes)
     if smaller:
-        shrink = [
-            effect
-            for one in situation.old
-            if one.name in smaller
-            for effect in resize(situation, one, smaller[one.name])
-        ]
-        return (*shrink, *status)
+        return (*resize_all(situation, smaller), *status)
     return independent(*_clean_up(situation), status)
 
 
 def _recreate(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     """Stop every old pod, wait until none is left, then start the new ones."""
     status = _write_rollout(situation, round_)
-    shrink = [
-        effect for one in situation.old if one.replicas > 0 for effect in resize(situation, one, 0)
-    ]
+    shrink = resize_all(situation, {one.name: 0 for one in situation.old if one.replicas > 0})
     if shrink:
         return (*shrink, *status)
     if any(_has_pods(one) for one in situation.old):
@@ -175,7 +161,7 @@ def _clean_up(situation: RolloutState) -> tuple[list[Effect], ...]:
     Nothing is deleted during a rollout, which may still need to be undone.
     """
     deployment = situation.deployment
-    counts = statuses.counts(deployment, situation.new, situation.everything)
+    counts = statuses.counts(situation)
     if not deployment["spec"].get("paused") and not statuses.is_complete(deployment, counts):
         return ()
     limit = deployment["spec"].get("revisionHistoryLimit", 10)

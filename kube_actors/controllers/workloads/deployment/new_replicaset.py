@@ -61,13 +61,13 @@ def make_new(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
         said = ("True", "NewReplicaSetCreated", f'Created new replica set "{name}"')
         progress = statuses.condition("Progressing", *said, round_)
         if failed and failure is not None:
-            progress = statuses.creation_failure(deployment, name, failure, round_)
+            progress = statuses.creation_failure(name, failure, round_)
         conditions = status.get("conditions") or ()
         status["conditions"] = statuses.put_condition(conditions, progress)
     create = Create(replicaset)
     if failed and failure is not None:
         # Write the status first, so that it reports a create that keeps failing.
-        reported = statuses.creation_failure(deployment, name, failure, round_)
+        reported = statuses.creation_failure(name, failure, round_)
         event = Emit(reference_to(deployment), reported["reason"], reported["message"], "Warning")
         return (event, *write_status(deployment, status), create)
     scaled = (scaled_event(situation, name, 0, replicas),) if replicas else ()

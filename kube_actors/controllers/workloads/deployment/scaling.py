@@ -63,9 +63,14 @@ def scale_effects(situation: RolloutState) -> list[Effect]:
     else:
         reported = int((situation.deployment.get("status") or {}).get("replicas", 0))
         sizes = rollout.proportional(plan, [one.size for one in active], reported)
+    return resize_all(situation, sizes)
+
+
+def resize_all(situation: RolloutState, sizes: dict[str, int]) -> list[Effect]:
+    """Resize the ReplicaSets that ``sizes`` names, the old ones first."""
     return [
         effect
-        for replicaset in active
+        for replicaset in situation.everything
         if replicaset.name in sizes
         for effect in resize(situation, replicaset, sizes[replicaset.name])
     ]

@@ -11,8 +11,8 @@ from typing import Any
 from kube_actors.api import Object, new_condition
 from kube_actors.controllers.loop import Failure, Round, seconds
 from kube_actors.controllers.objects import Condition, drop_condition, find_condition
-from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord
-from kube_actors.controllers.workloads.deployment.rollout import strategy_of
+from kube_actors.controllers.workloads.deployment.rollout import Strategy
+from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState
 
 NO_DEADLINE = 2**31 - 1
 PROGRESS_MEMBERS = ("updatedReplicas", "readyReplicas", "availableReplicas")
@@ -43,10 +43,9 @@ def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condi
     return [*drop_condition(conditions, new["type"]), new]
 
 
-def counts(
-    deployment: Object, new: RevisionRecord | None, everything: Sequence[RevisionRecord]
-) -> dict[str, Any]:
+def counts(situation: RolloutState) -> dict[str, Any]:
     """Return the replica counts of a Deployment's status."""
+    deployment, new, everything = situation.deployment, situation.new, situation.everything
     available = sum(replicaset.available for replicaset in everything)
     wanted = sum(replicaset.replicas for replicaset in everything)
 
@@ -69,9 +68,8 @@ def counts(
     return result
 
 
-def availability(deployment: Object, available: int, round_: Round) -> Condition:
+def availability(plan: Strategy, available: int, round_: Round) -> Condition:
     """Return the Available condition."""
-    plan = strategy_of(deployment["spec"])
     if available >= plan.replicas - plan.max_unavailable:
         return condition(
             "Available",
@@ -116,28 +114,19 @@ def _timed_out(deployment: Object, progressing: Condition | None, now_s: float) 
     return bool(since + deployment["spec"]["progressDeadlineSeconds"] < now_s)
 
 
-def base_status(
-    deployment: Object,
-    new: RevisionRecord | None,
-    everything: Sequence[RevisionRecord],
-    round_: Round,
-) -> dict[str, Any]:
+def base_status(situation: RolloutState, round_: Round) -> dict[str, Any]:
     """Return a status with new counts and Available condition, keeping the other conditions."""
-    status = counts(deployment, new, everything)
-    old = (deployment.get("status") or {}).get("conditions") or ()
-    available = availability(deployment, status.get("availableReplicas", 0), round_)
+    status = counts(situation)
+    old = (situation.deployment.get("status") or {}).get("conditions") or ()
+    available = availability(situation.plan, status.get("availableReplicas", 0), round_)
     status["conditions"] = put_condition(old, available)
     return status
 
 
-def rollout_status(
-    deployment: Object,
-    new: RevisionRecord | None,
-    everything: Sequence[RevisionRecord],
-    round_: Round,
-) -> dict[str, Any]:
+def rollout_status(situation: RolloutState, round_: Round) -> dict[str, Any]:
     """Return the status during a rollout, with the Progressing and ReplicaFailure conditions."""
-    status = base_status(deployment, new, everything, round_)
+    deployment, new = situation.deployment, situation.new
+    status = base_status(situation, round_)
     old = deployment.get("status") or {}
     current = find_condition(old.get("conditions"), "Progressing")
     conditions: list[Condition] = status["conditions"]
@@ -167,15 +156,13 @@ def rollout_status(
         elif _timed_out(deployment, current, round_.now_s):
             said = ("False", "ProgressDeadlineExceeded", f"{who} has timed out progressing.")
             conditions = put_condition(conditions, condition("Progressing", *said, round_))
-    status["conditions"] = _with_replica_failure(conditions, new, everything)
+    status["conditions"] = _with_replica_failure(conditions, situation)
     return status
 
 
-def _with_replica_failure(
-    conditions: list[Condition], new: RevisionRecord | None, everything: Sequence[RevisionRecord]
-) -> list[Condition]:
-    ordered = ([new] if new is not None else []) + list(everything)
-    for replicaset in ordered:
+def _with_replica_failure(conditions: list[Condition], situation: RolloutState) -> list[Condition]:
+    new, old = situation.new, situation.old
+    for replicaset in old if new is None else (new, *old):
         failure = find_condition(replicaset.status.get("conditions"), "ReplicaFailure")
         if failure is not None:
             moved = {**failure, "lastUpdateTime": failure.get("lastTransitionTime")}
@@ -183,7 +170,7 @@ def _with_replica_failure(
     return drop_condition(conditions, "ReplicaFailure")
 
 
-def creation_failure(deployment: Object, name: str, failure: Failure, round_: Round) -> Condition:
+def creation_failure(name: str, failure: Failure, round_: Round) -> Condition:
     """Return the Progressing condition of a ReplicaSet that could not be created."""
     text = f'Failed to create new replica set "{name}": {failure.message}'
     return condition("Progressing", "False", "ReplicaSetCreateError", text, round_)
