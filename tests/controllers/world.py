@@ -239,7 +239,7 @@ class World:
             gone, failure = len(self.deleted_uids), self.failures.get(key)
             memory = self.memory.get((controller.name, key))
             round_ = Round(self.now_s, timestamp(self.now_s), failure, known, gone, memory)
-            effects = controller.reconcile(state, round_)
+            effects = controller.decide(state, round_)
             check_rights(controller, effects)
             asked = [e for e in effects if isinstance(e, Question) and e not in known]
             if not asked:

@@ -82,10 +82,7 @@ def reconcile(state: TokenSecretState, round_: Round) -> tuple[Effect, ...]:
     """Populate a token Secret, or delete it if its ServiceAccount no longer exists."""
     secret, uid = state.secret, state.uid
     if not uid or secret.account_uid not in ("", uid):
-        look = Look("ServiceAccount", secret.namespace, secret.account)
-        if not round_.asked(look):
-            return (look,)
-        found = round_.answers[look]
+        (found,) = round_.need(Look("ServiceAccount", secret.namespace, secret.account))
         uid = found["metadata"]["uid"] if found is not None else ""
         if not uid or secret.account_uid not in ("", uid):
             return (Delete("Secret", secret.namespace, secret.name, secret.uid),)

@@ -50,7 +50,6 @@ from kube_actors.controllers.loop import (
     Remember,
     RequeueAfter,
     Round,
-    Unanswered,
     View,
     Watch,
     Whole,
@@ -234,8 +233,6 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     judged = _Evaluation(scaling, round_)
     try:
         effects = _judge(judged)
-    except Unanswered as open_:
-        return open_.questions
     except Stopped as stopped:
         judged.say(stopped.condition, "False", stopped.reason, stopped.message)
         effects = [Emit(judged.owner, *event, "Warning") for event in stopped.events]

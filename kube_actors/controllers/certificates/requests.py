@@ -121,10 +121,8 @@ def _approved(state: Requested, round_: Round) -> tuple[Effect, ...]:
     (name,) = parsed.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     own = (("selfnodeclient", "self "),) if name.value == spec.get("username") else ()
     for subresource, whose in (*own, ("nodeclient", "")):
-        review = _review(spec, subresource)
-        if not round_.asked(review):
-            return (review,)
-        if round_.answers[review]:
+        (allowed,) = round_.need(_review(spec, subresource))
+        if allowed:
             text = _AFTER_REVIEW.format(whose)
             return (_told(state, round_, "approval", "Approved", "AutoApproved", text),)
     # Retry, so that a role bound later takes effect without a change to the CSR.

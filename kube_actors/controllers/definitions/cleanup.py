@@ -48,9 +48,7 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
         return _let_go(state, definition, told, round_)
     plural, _, group = state.name.partition(".")
     survey = Survey(f"{plural}.{served[0]}.{group}", "", errors_ok=True)
-    if not round_.asked(survey):
-        return (survey,)
-    left: Sequence[Object] | StatusError = round_.answers[survey]
+    left: Sequence[Object] | StatusError = round_.need(survey)[0]
     if isinstance(left, StatusError):
         failed = _failed(state, definition, f"could not list instances: {left.message}", round_)
         return (*failed, RequeueAfter(_GROWN_S))

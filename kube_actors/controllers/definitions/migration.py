@@ -64,11 +64,9 @@ def gather(view: View, key: Key) -> Object | None:
 
 def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
     """Look up the migration's resource in discovery and migrate its next page."""
-    if not round_.asked(Discover()):
-        return (Discover(),)
     named = migration.get("spec", {}).get("resource", {})
     wanted = (named.get("group", ""), named.get("resource"))
-    kinds = round_.answers[Discover()].all()
+    kinds = round_.need(Discover())[0].all()
     kind = next((k for k in kinds if (k.group, k.plural) == wanted and "patch" in k.verbs), None)
     if kind is None:
         if (
@@ -81,8 +79,8 @@ def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
         return _told(migration, round_, "Failed", round_.failure.message)
     if not is_true((migration.get("status") or {}).get("conditions"), "Running"):
         return _told(migration, round_, "Running")
-    look = Look(DEFINITIONS, "", kind.group_resource)
-    return _page(migration, kind, round_.answers[look], round_) if round_.asked(look) else (look,)
+    (definition,) = round_.need(Look(DEFINITIONS, "", kind.group_resource))
+    return _page(migration, kind, definition, round_)
 
 
 def _page(
@@ -93,10 +91,7 @@ def _page(
     place = round_.memory if round_.memory and round_.memory.about == about else _Position(about)
     token = place.tried if round_.failure else place.following
     path = f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{kind.plural}"
-    fetch = Fetch(path, (("limit", str(PAGE)), ("continue", token)))
-    if not round_.asked(fetch):
-        return (fetch,)
-    page = round_.answers[fetch]
+    (page,) = round_.need(Fetch(path, (("limit", str(PAGE)), ("continue", token))))
     if isinstance(page, StatusError):
         told = _told(migration, round_, "Running", str(page))
         return (*told, Remember(_Position(about)), RequeueAfter(_RETRY_S))

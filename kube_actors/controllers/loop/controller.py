@@ -85,8 +85,8 @@ class Failure:
 class Unanswered(Exception):
     """Raised inside a reconcile that needs data from the API server instead of the cache.
 
-    The reconcile catches it and returns ``questions``, the reads to make. The loop makes them and
-    calls the reconcile again with the results.
+    ``questions`` are the reads to make. The loop makes them and calls the reconcile again with the
+    results.
     """
 
     def __init__(self, questions: tuple[Question, ...]) -> None:
@@ -205,6 +205,13 @@ class Controller(Generic[S]):
     source: str = ""
     tracks_deletions: bool = False
     on_failure: Callable[[Key, Failure], None] | None = None
+
+    def decide(self, state: S, round_: Round) -> tuple[Effect, ...] | Awaitable[tuple[Effect, ...]]:
+        """Return the effects of ``reconcile``, or the API server reads that it needs first."""
+        try:
+            return self.reconcile(state, round_)
+        except Unanswered as unanswered:
+            return unanswered.questions
 
 
 def own_key(_view: View, old: Any, new: Any) -> tuple[Key, ...]:

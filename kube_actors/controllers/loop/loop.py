@@ -145,7 +145,7 @@ class Loop:
                 self._memory.get(key),
             )
             with self._slice:
-                effects = self._controller.reconcile(state, round_)
+                effects = self._controller.decide(state, round_)
             if isinstance(effects, Awaitable):  # only a user's controller waits
                 effects = await effects
             for effect in effects:

@@ -32,7 +32,6 @@ from kube_actors.controllers.objects import set_condition, write_status
 FINALIZER = "kubernetes"
 RECHECK_S = 1.0
 _FAILED_RECHECK_S = 5.0
-_KINDS = Discover()
 _NEEDED_VERBS = ("list", "delete")
 
 
@@ -51,13 +50,10 @@ def _deletable(kind: Kind) -> bool:
 
 def reconcile(namespace: Object, round_: Round) -> tuple[Effect, ...]:
     """List the remaining content and delete it, or finalize the empty namespace."""
-    if not round_.asked(_KINDS):
-        return (_KINDS,)
-    name, kinds = namespace["metadata"]["name"], round_.answers[_KINDS]
-    surveys = [Survey(kind, name, errors_ok=True) for kind in content_kinds(kinds)]
-    if not all(round_.asked(survey) for survey in surveys):
-        return tuple(survey for survey in surveys if not round_.asked(survey))
-    found = {survey.kind: round_.answers[survey] for survey in surveys}
+    (kinds,) = round_.need(Discover())
+    name, resources = namespace["metadata"]["name"], content_kinds(kinds)
+    lists = round_.need(*(Survey(kind, name, errors_ok=True) for kind in resources))
+    found = dict(zip(resources, lists, strict=True))
     errors = {kind: each.message for kind, each in found.items() if isinstance(each, StatusError)}
     left = {kind: items for kind, items in found.items() if kind not in errors and items}
     errors |= {each.kind: each.message for each in round_.failures("delete") if each.kind in left}

@@ -87,10 +87,7 @@ def quota_record(obj: Object) -> QuotaRecord:
 
 def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
     """Recalculate the quota's usage and write the status if it changed."""
-    missing = [each for each in state.questions.values() if not round_.asked(each)]
-    if missing:
-        return tuple(missing)
-    found = {name: round_.answers[question] for name, question in state.questions.items()}
+    found = dict(zip(state.questions, round_.need(*state.questions.values()), strict=True))
     # A resource that cannot be listed keeps its last usage, and the others are still counted.
     failed = {name for name, answer in found.items() if isinstance(answer, StatusError)}
     hard = (state.quota.get("spec") or {}).get("hard") or {}

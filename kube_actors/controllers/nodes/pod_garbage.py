@@ -108,10 +108,8 @@ def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
     later = (RequeueAfter(min(waits)),) if waits else ()
     if not over:
         return later
-    question = Look("Node", "", state.heading.removeprefix("node/"))
-    if not round_.asked(question):
-        return (question,)
-    if round_.answers[question] is not None:
+    (node,) = round_.need(Look("Node", "", state.heading.removeprefix("node/")))
+    if node is not None:
         return later
     return (*_fail_and_remove(over, {"conditions": [_disruption(round_)]}), *later)
 

@@ -26,7 +26,7 @@ def claim(
     """Return the patches that adopt matching orphans and release objects that no longer match.
 
     ``owned`` are the cached objects of ``kind`` that ``owner`` controls, and ``orphans`` those
-    without a controller. Before adopting, this returns a request to read the owner from the API
+    without a controller. Before adopting, this raises Unanswered to read the owner from the API
     server. Without a selector it returns nothing. If anything is returned, the caller should
     recount its objects only once the cache shows the changes.
     """
@@ -35,9 +35,7 @@ def claim(
     matches = _remembering(selector)
     wanted = [one for one in orphans if not one.deleting and matches(one.labels)]
     question = Look(owner.kind, owner.namespace, owner.name)
-    if wanted and not round_.asked(question):
-        return (question,)
-    if wanted and not may_adopt(round_.answers[question], owner.uid):
+    if wanted and not may_adopt(round_.need(question)[0], owner.uid):
         wanted = []
     claims = [adoption(kind, one, owner, finalizer=finalizer) for one in wanted]
     claims += [

@@ -165,10 +165,8 @@ def _kept_bound(
     if record.phase == "Lost":
         return ()
     # The volume cache may be stale, so confirm with a live read before marking the claim Lost.
-    look = Look("PersistentVolume", "", claim.volume)
-    if not round_.asked(look):
-        return (look,)
-    if (found := round_.answers[look]) is None:
+    (found,) = round_.need(Look("PersistentVolume", "", claim.volume))
+    if found is None:
         told = "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!"
     elif (found["spec"].get("claimRef") or {}).get("uid", claim.uid) != claim.uid:
         told = (

@@ -113,10 +113,8 @@ def reconcile(state: ProtectionState, round_: Round) -> tuple[Effect, ...]:
     if finalizer not in record.finalizers or state.used:
         return ()
     if state.kind == CLAIM:
-        pods = Survey("Pod", record.namespace)
-        if not round_.asked(pods):
-            return (pods,)
-        if any(record.name in claims_of(pod) for pod in round_.answers[pods]):
+        (pods,) = round_.need(Survey("Pod", record.namespace))
+        if any(record.name in claims_of(pod) for pod in pods):
             return ()
     return (finalized(state, tuple(each for each in record.finalizers if each != finalizer)),)
 

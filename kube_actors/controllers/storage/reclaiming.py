@@ -35,10 +35,7 @@ def sync_volume(state: VolumeState, round_: Round) -> tuple[Effect, ...]:
         return _in_phase(record, "Available")
     if state.claim is None:
         # Reclaiming may destroy data and the cache may be stale, so read the claim live first.
-        look = Look("PersistentVolumeClaim", wanted[0], wanted[1])
-        if not round_.asked(look):
-            return (look,)
-        found = round_.answers[look]
+        (found,) = round_.need(Look("PersistentVolumeClaim", wanted[0], wanted[1]))
         there = found and found["metadata"]["uid"] == wanted[2]
         return _in_phase(record, "Bound") if there else _reclaimed(record)
     if state.claim.volume in ("", record.name):

@@ -25,7 +25,6 @@ from kube_actors.controllers.loop import (
     Reference,
     RequeueAfter,
     Round,
-    Unanswered,
     View,
     Watch,
     Whole,
@@ -172,8 +171,6 @@ def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
     later = () if next_s is None else (RequeueAfter(next_s),)
     try:
         expected, desired = expected_and_desired(state, round_)
-    except Unanswered as open_:
-        return open_.questions
     except Uncountable as error:
         condition = _condition(budget, "SyncFailed", f"{error}", round_)
         conditions = set_condition(old.get("conditions"), condition)

@@ -92,7 +92,7 @@ class Rounds:
         while True:
             when = (self.now_s, timestamp(self.now_s))
             round_ = Round(*when, self.failure, dict(answers), memory=self.memory)
-            effects = AUTOSCALER.reconcile(Scaling(obj, self.rivals), round_)
+            effects = AUTOSCALER.decide(Scaling(obj, self.rivals), round_)
             check_rights(AUTOSCALER, effects)
             asked = [one for one in effects if isinstance(one, Question) and one not in answers]
             if not asked:

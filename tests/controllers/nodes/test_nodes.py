@@ -200,10 +200,10 @@ def test_pods_of_a_node_that_is_there_when_looked_for_are_kept():
     collector = pod_garbage_collector()
     world = World(pod("p", node="a"))
     state = collector.gather(_Empty(world, collector), "node/a")
-    assert collector.reconcile(state, Round(START_S, "")) == (RequeueAfter(40.0),)
-    (question,) = collector.reconcile(state, Round(START_S + 41, ""))
+    assert collector.decide(state, Round(START_S, "")) == (RequeueAfter(40.0),)
+    (question,) = collector.decide(state, Round(START_S + 41, ""))
     answered = Round(START_S + 41, "", None, {question: node("a")})
-    assert collector.reconcile(state, answered) == ()
+    assert collector.decide(state, answered) == ()
 
 
 class _Empty:

@@ -146,9 +146,9 @@ def test_a_view_that_is_behind_takes_no_volume_from_its_claim() -> None:
     state = VOLUME_BINDER.gather(Behind(world, VOLUME_BINDER), name)
     assert state is not None
     look = Look("PersistentVolumeClaim", "default", "data")
-    assert VOLUME_BINDER.reconcile(state, Round(0.0, "")) == (look,)
+    assert VOLUME_BINDER.decide(state, Round(0.0, "")) == (look,)
     answers = {look: world.get("PersistentVolumeClaim", "data")}
-    assert VOLUME_BINDER.reconcile(state, Round(0.0, "", answers=answers)) == ()
+    assert VOLUME_BINDER.decide(state, Round(0.0, "", answers=answers)) == ()
 
 
 def test_a_claim_whose_volume_is_gone_is_lost() -> None:

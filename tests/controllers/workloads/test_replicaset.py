@@ -85,7 +85,7 @@ def test_too_many_pods_are_deleted_the_unready_first():
 def test_matching_orphans_are_adopted_after_a_live_look_at_the_set():
     world = World(replicaset(replicas=1), pod("stray"))
     state = REPLICASET.gather(WorldView(world, REPLICASET), "default/web")
-    first = reconcile(state, Round(START_S, timestamp(START_S)))
+    first = REPLICASET.decide(state, Round(START_S, timestamp(START_S)))
     assert first == (Look("ReplicaSet", "default", "web"),)
     world.settle(REPLICASET)
     stray = world.get("Pod", "stray")

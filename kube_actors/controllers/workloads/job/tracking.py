@@ -78,10 +78,7 @@ def known_job(obj: Object) -> KnownJob:
 def reconcile(pod: TrackedPod, round_: Round) -> tuple[Effect, ...]:
     """Remove the tracking finalizer from a pod whose Job is gone or has finished."""
     if pod.job:
-        question = Look("Job", pod.namespace, pod.job)
-        if not round_.asked(question):
-            return (question,)
-        job = round_.answers[question]
+        (job,) = round_.need(Look("Job", pod.namespace, pod.job))
         if job is not None and job["metadata"]["uid"] == pod.job_uid:
             elsewhere = job["spec"].get("managedBy", CONTROLLER) != CONTROLLER
             if elsewhere or final_condition(job) is None:
