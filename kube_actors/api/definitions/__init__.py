@@ -5,7 +5,7 @@ that a stored CRD defines, and ``accept_names`` resolves name conflicts within a
 parsed from the CRD's bytes on first use, because most kinds in a cluster are never requested.
 """
 
-from kube_actors.api.definitions.conditions import condition, is_true, with_condition
+from kube_actors.api.definitions.conditions import with_condition
 from kube_actors.api.definitions.naming import (
     accept_names,
     approval,
@@ -19,9 +19,7 @@ __all__ = [
     "accept_names",
     "approval",
     "approval_condition",
-    "condition",
     "is_protected",
-    "is_true",
     "kinds_without_schemas",
     "served_kinds",
     "with_condition",

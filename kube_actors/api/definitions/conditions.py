@@ -2,19 +2,7 @@
 
 from typing import Any
 
-Condition = dict[str, Any]
-
-
-def condition(status: Any, type_: str) -> Condition | None:
-    """Return the condition of this type from a status, or None."""
-    found = (status or {}).get("conditions") or ()
-    return next((each for each in found if each.get("type") == type_), None)
-
-
-def is_true(status: Any, type_: str) -> bool:
-    """Check whether a condition exists and has the status True."""
-    found = condition(status, type_)
-    return found is not None and found.get("status") == "True"
+from kube_actors.api.conditions import find_condition
 
 
 def with_condition(
@@ -30,7 +18,7 @@ def with_condition(
     Its ``lastTransitionTime`` becomes ``now`` only if the condition is new or its status changes.
     """
     state = "True" if holds else "False"
-    before = condition(status, type_)
+    before = find_condition(status.get("conditions"), type_)
     since = now if before is None or before.get("status") != state else before["lastTransitionTime"]
     made = {
         "lastTransitionTime": since,

@@ -10,7 +10,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from kube_actors.api.causes import aggregate, quote
-from kube_actors.api.definitions.conditions import condition, is_true, with_condition
+from kube_actors.api.conditions import find_condition, is_true
+from kube_actors.api.definitions.conditions import with_condition
 from kube_actors.api.kinds import Object
 
 Names = dict[str, Any]
@@ -54,7 +55,7 @@ def _taken(statuses: Iterable[Object]) -> tuple[set[str], set[str]]:
 def _accepted(definition: Object, status: Object, others: list[Object], now: str) -> Object:
     wanted: Names = definition["spec"]["names"]
     had: Names = status.get("acceptedNames") or {}
-    if wanted == had and is_true(status, "NamesAccepted"):
+    if wanted == had and is_true(status.get("conditions"), "NamesAccepted"):
         return status
     resources, kinds = _taken(others)
     names, fault = dict(had), ("", "")
@@ -81,13 +82,13 @@ def _accepted(definition: Object, status: Object, others: list[Object], now: str
     result = {**status, "acceptedNames": names}
     if fault[0]:
         result = with_condition(result, "NamesAccepted", False, *fault, now)
-        if condition(result, "Established") is None:
+        if find_condition(result.get("conditions"), "Established") is None:
             text = "not all names are accepted"
             result = with_condition(result, "Established", False, "NotAccepted", text, now)
         return result
     found = ("NoConflicts", "no conflicts found")
     result = with_condition(result, "NamesAccepted", True, *found, now)
-    if is_true(result, "Established"):
+    if is_true(result.get("conditions"), "Established"):
         return result
     text = "the initial names have been accepted"
     return with_condition(result, "Established", True, "InitialNamesAccepted", text, now)

@@ -6,7 +6,7 @@ from functools import partial
 import attrs
 import orjson
 
-from kube_actors.api.definitions.conditions import is_true
+from kube_actors.api.conditions import is_true
 from kube_actors.api.definitions.versions import version_order
 from kube_actors.api.kinds import Custom, Definition, Kind, Object, ScalePaths
 
@@ -47,7 +47,9 @@ def _kinds(definition: Object, schema: Callable[[str], Object]) -> tuple[Kind, .
         return ()
     spec, status = definition["spec"], definition.get("status") or {}
     names = status.get("acceptedNames") or {}
-    if not is_true(status, "Established") and not is_true(status, "NamesAccepted"):
+    if not is_true(status.get("conditions"), "Established") and not is_true(
+        status.get("conditions"), "NamesAccepted"
+    ):
         return ()
     if not all(names.get(key) for key in ("plural", "singular", "kind", "listKind")):
         return ()

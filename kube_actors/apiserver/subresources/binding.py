@@ -4,6 +4,7 @@ from functools import partial
 from typing import Any
 
 from kube_actors.api import BUILTIN, Cause, Object, errors, subresource_kind
+from kube_actors.api.conditions import drop_condition
 from kube_actors.api.validation import metadata_annotations, metadata_labels
 from kube_actors.apiserver.admission import topology
 from kube_actors.apiserver.call import Call
@@ -86,7 +87,7 @@ def bound(pod: Object, node: str, binding: dict[str, Any], timestamp: str) -> Ob
     The Binding's labels and annotations are copied to it.
     """
     status = dict(pod.get("status") or {})
-    others = [c for c in status.get("conditions") or () if c.get("type") != "PodScheduled"]
+    others = drop_condition(status.get("conditions"), "PodScheduled")
     condition: dict[str, Any] = {
         "type": "PodScheduled",
         "status": "True",

@@ -19,6 +19,7 @@ from kube_actors.api import (
     new_condition,
     subresource_kind,
 )
+from kube_actors.api.conditions import drop_condition
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.apiserver.admission import restrict_delete
 from kube_actors.apiserver.cache import Entry
@@ -104,7 +105,7 @@ async def _delete(call: Call, options: DeleteOptions) -> None:
             "DisruptionTarget", "True", "EvictionByEvictionAPI", "Eviction API: evicting", now
         )
         status = pod.get("status") or {}
-        others = [one for one in status.get("conditions") or () if one["type"] != condition["type"]]
+        others = drop_condition(status.get("conditions"), condition["type"])
         return {**pod, "status": {**status, "conditions": [*others, condition]}}
 
     await delete_object(call, call.namespace, call.name, options, noted)
@@ -192,7 +193,7 @@ def spent(budget: Object, pod: str, timestamp: str) -> Object:
     if allowed == 1:
         none = {"type": "DisruptionAllowed", "status": "False", "reason": "InsufficientPods"}
         none |= {"message": "", "lastTransitionTime": timestamp}
-        others = [each for each in status.get("conditions") or () if each["type"] != none["type"]]
+        others = drop_condition(status.get("conditions"), none["type"])
         left["conditions"] = [*others, {**none, "observedGeneration": status["observedGeneration"]}]
     return {**budget, "status": {**status, **left}}
 

@@ -20,6 +20,7 @@ from kube_actors.api import (
     new_condition,
     parse_quantity,
 )
+from kube_actors.api.conditions import set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.controllers.autoscaling.behavior import (
@@ -59,7 +60,7 @@ from kube_actors.controllers.loop import (
     reference_to,
     split_key,
 )
-from kube_actors.controllers.objects import scale_path, set_condition, write_status
+from kube_actors.controllers.objects import scale_path, write_status
 
 PERIOD_S = 15.0
 

@@ -11,8 +11,8 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, has_condition, parse_quantity
+from kube_actors.api.conditions import find_condition
 from kube_actors.controllers.loop import seconds
-from kube_actors.controllers.objects import find_condition
 
 CPU_INITIALIZATION_S = 300.0
 FIRST_READINESS_S = 30.0

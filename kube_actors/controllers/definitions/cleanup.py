@@ -7,7 +7,8 @@ empty list is conclusive.
 from collections.abc import Sequence
 
 from kube_actors.api import Object, StatusError, aggregate
-from kube_actors.api.definitions import CLEANUP, condition, is_true, with_condition
+from kube_actors.api.conditions import find_condition, is_true
+from kube_actors.api.definitions import CLEANUP, with_condition
 from kube_actors.controllers.definitions.record import KIND, definition_record
 from kube_actors.controllers.loop import (
     Controller,
@@ -43,7 +44,7 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
     """Delete the CRD's custom resources, or remove its finalizer once none is left."""
     definition = state.object()
     served = [each["name"] for each in definition["spec"]["versions"] if each["served"]]
-    if not served or not is_true(definition["status"], "Established"):
+    if not served or not is_true(definition["status"].get("conditions"), "Established"):
         told = ("NeverEstablished", "resource was never established")
         return _let_go(state, definition, told, round_)
     plural, _, group = state.name.partition(".")
@@ -70,13 +71,15 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
 
 
 def _failed(state: Whole, definition: Object, message: str, round_: Round) -> tuple[Effect, ...]:
-    if (condition(definition["status"], "Terminating") or {}).get("message") == message:
+    if (find_condition(definition["status"].get("conditions"), "Terminating") or {}).get(
+        "message"
+    ) == message:
         return ()
     return (_told(state, definition, True, "InstanceDeletionFailed", message, round_),)
 
 
 def _reason(definition: Object) -> str:
-    found = condition(definition["status"], "Terminating")
+    found = find_condition(definition["status"].get("conditions"), "Terminating")
     return str(found["reason"]) if found else ""
 
 

@@ -7,6 +7,7 @@ page; a new leader or a change to the CRD restarts the pass. After a full pass t
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Kind, Object, StatusError, new_condition
+from kube_actors.api.conditions import is_true, set_condition
 from kube_actors.controllers.definitions.record import KIND as DEFINITIONS
 from kube_actors.controllers.loop import (
     Controller,
@@ -27,7 +28,7 @@ from kube_actors.controllers.loop import (
     seconds,
     whole,
 )
-from kube_actors.controllers.objects import is_true, set_condition, write_status
+from kube_actors.controllers.objects import write_status
 
 MIGRATIONS = "storageversionmigrations"
 PAGE = 200

@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from kube_actors.api import Kind, Kinds, Object, StatusError, new_condition
+from kube_actors.api.conditions import set_condition
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -27,7 +28,7 @@ from kube_actors.controllers.loop import (
     independent,
     whole,
 )
-from kube_actors.controllers.objects import set_condition, write_status
+from kube_actors.controllers.objects import write_status
 
 FINALIZER = "kubernetes"
 RECHECK_S = 1.0

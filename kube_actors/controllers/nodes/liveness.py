@@ -10,13 +10,13 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, new_condition, shared_condition
+from kube_actors.api.conditions import Condition, find_condition
 from kube_actors.controllers.config import (
     NODE_MONITOR_GRACE_S,
     NODE_MONITOR_PERIOD_S,
     NODE_STARTUP_GRACE_S,
 )
 from kube_actors.controllers.loop import Record, identity, seconds
-from kube_actors.controllers.objects import Condition, find_condition
 
 HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from kube_actors.api import NOT_READY, UNREACHABLE, UNSCHEDULABLE
+from kube_actors.api.conditions import is_true
 from kube_actors.controllers.nodes.liveness import NodeRecord
-from kube_actors.controllers.objects import is_true
 
 PRESSURE_TAINTS = {
     "MemoryPressure": "node.kubernetes.io/memory-pressure",

@@ -11,6 +11,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
+from kube_actors.api.conditions import find_condition
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -26,7 +27,6 @@ from kube_actors.controllers.loop import (
     seconds,
 )
 from kube_actors.controllers.nodes.taints import evicting, evicts, is_eviction, lost_key
-from kube_actors.controllers.objects import find_condition
 
 EVICTION_S = 10.0
 """Seconds between node evictions in a zone (``--node-eviction-rate`` of 0.1 per second)."""

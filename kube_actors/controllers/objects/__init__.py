@@ -1,16 +1,9 @@
-"""Shared controller functions for owners, adoption, conditions, names, pods and status.
+"""Shared controller functions for owners, adoption, names, pods and status.
 
 They work on records and JSON; none calls the API.
 """
 
 from kube_actors.controllers.objects.claims import claim
-from kube_actors.controllers.objects.conditions import (
-    Condition,
-    drop_condition,
-    find_condition,
-    is_true,
-    set_condition,
-)
 from kube_actors.controllers.objects.int_or_percent import scaled_value
 from kube_actors.controllers.objects.naming import safe_suffix, suffixed
 from kube_actors.controllers.objects.owners import (
@@ -52,7 +45,6 @@ __all__ = [
     "BY_CLAIMANT",
     "BY_OWNER",
     "BY_UID",
-    "Condition",
     "FINISHED_PHASES",
     "POD_TEMPLATE_HASH",
     "PodRecord",
@@ -62,9 +54,6 @@ __all__ = [
     "claim",
     "claimant",
     "claimant_keys",
-    "drop_condition",
-    "find_condition",
-    "is_true",
     "labelled",
     "orphan_in",
     "owner_keys",
@@ -77,7 +66,6 @@ __all__ = [
     "scaled_value",
     "selecting",
     "selectors_for",
-    "set_condition",
     "status_patch",
     "suffixed",
     "template_digest",

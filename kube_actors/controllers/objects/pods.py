@@ -10,6 +10,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
+from kube_actors.api.conditions import find_condition
 from kube_actors.controllers.loop import (
     Patch,
     Record,
@@ -20,7 +21,6 @@ from kube_actors.controllers.loop import (
     labels_of,
     seconds,
 )
-from kube_actors.controllers.objects.conditions import find_condition
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 FINISHED_PHASES = ("Succeeded", "Failed")

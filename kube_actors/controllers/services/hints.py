@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, parse_quantity
+from kube_actors.api.conditions import is_true
 from kube_actors.controllers.loop import Record, identity
-from kube_actors.controllers.objects import is_true
 
 AUTO = "Auto"
 _OVERLOAD = 1.2

@@ -10,6 +10,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, new_condition
+from kube_actors.api.conditions import set_condition
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -23,7 +24,7 @@ from kube_actors.controllers.loop import (
     identity,
     own_key,
 )
-from kube_actors.controllers.objects import set_condition, status_patch
+from kube_actors.controllers.objects import status_patch
 
 FINALIZER = "networking.k8s.io/service-cidr-finalizer"
 _READY = "Kubernetes Service CIDR is ready"

@@ -12,6 +12,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
+from kube_actors.api.conditions import is_true
 from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
 from kube_actors.controllers.loop import (
     Announce,
@@ -36,13 +37,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import (
-    BY_OWNER,
-    BY_UID,
-    is_true,
-    owner_keys,
-    write_status,
-)
+from kube_actors.controllers.objects import BY_OWNER, BY_UID, owner_keys, write_status
 
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 MISSED_MAX = 100

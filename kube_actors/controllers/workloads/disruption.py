@@ -13,6 +13,7 @@ from attrs import asdict, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError, new_condition
+from kube_actors.api.conditions import Condition, set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
@@ -39,7 +40,6 @@ from kube_actors.controllers.loop import (
 )
 from kube_actors.controllers.objects import (
     BY_UID,
-    Condition,
     PodRecord,
     asked_exactly,
     chosen_from,
@@ -49,7 +49,6 @@ from kube_actors.controllers.objects import (
     scaled_value,
     selecting,
     selectors_for,
-    set_condition,
     write_status,
 )
 

@@ -16,6 +16,7 @@ from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, new_condition
+from kube_actors.api.conditions import drop_condition, find_condition, set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (
@@ -40,13 +41,10 @@ from kube_actors.controllers.objects import (
     availability_wait,
     claim,
     claimant_keys,
-    drop_condition,
-    find_condition,
     orphan_in,
     pod_from,
     pod_record,
     safe_suffix,
-    set_condition,
     status_patch,
     workload_selector,
 )

@@ -6,7 +6,8 @@ reported once, at the legacy top-level path such as ``spec.validation``.
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.definitions import approval, is_protected, is_true
+from kube_actors.api.conditions import is_true
+from kube_actors.api.definitions import approval, is_protected
 from kube_actors.api.validation.client_configs import client_config, review_versions
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
 from kube_actors.api.validation.numbers import one_of, unchanged
@@ -42,7 +43,7 @@ def definition_update(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidateCustomResourceDefinitionUpdate``.
     """
     after, before = new.get("spec") or {}, old.get("spec") or {}
-    established = is_true(old.get("status"), "Established")
+    established = is_true((old.get("status") or {}).get("conditions"), "Established")
     yield from _spec(after, established=established)
     names_after, names_before = after.get("names") or {}, before.get("names") or {}
     if established:

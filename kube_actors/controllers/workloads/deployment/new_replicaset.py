@@ -6,8 +6,9 @@ incremented, and the next reconcile computes a different name.
 
 from typing import Any
 
+from kube_actors.api.conditions import find_condition
 from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, reference_to
-from kube_actors.controllers.objects import find_condition, write_status
+from kube_actors.controllers.objects import write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
 from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState

@@ -6,8 +6,8 @@ in pkg/controller/job); reasons and messages are Kubernetes'.
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
+from kube_actors.api.conditions import find_condition, is_true
 from kube_actors.controllers.loop import seconds
-from kube_actors.controllers.objects import find_condition, is_true
 from kube_actors.controllers.workloads.job.counting import Count
 from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy
 from kube_actors.controllers.workloads.job.intervals import read_intervals

@@ -10,6 +10,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, decimal_of
+from kube_actors.api.conditions import find_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Record,
@@ -21,7 +22,7 @@ from kube_actors.controllers.loop import (
     reference_to,
     seconds,
 )
-from kube_actors.controllers.objects import FINISHED_PHASES, find_condition, ready_since_s
+from kube_actors.controllers.objects import FINISHED_PHASES, ready_since_s
 
 TRACKING = "batch.kubernetes.io/job-tracking"
 INDEX = "batch.kubernetes.io/job-completion-index"

@@ -9,8 +9,8 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import new_condition
+from kube_actors.api.conditions import is_true, set_condition
 from kube_actors.controllers.loop import Effect, Emit, Round
-from kube_actors.controllers.objects import is_true, set_condition
 from kube_actors.controllers.workloads.job.completion import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.counting import Count
 from kube_actors.controllers.workloads.job.records import JobPod, JobState
