@@ -68,12 +68,16 @@ def is_sidecar(init_container: Tree) -> bool:
     return init_container.get("restartPolicy") == "Always"
 
 
+def running_containers(spec: Tree) -> list[Tree]:
+    """Return the containers that run once a pod is initialized: sidecars, then regular ones."""
+    return [*filter(is_sidecar, spec.get("initContainers") or ()), *(spec.get("containers") or ())]
+
+
 def host_ports_of(spec: Tree) -> tuple[HostPort, ...]:
     """Return the host ports that a pod occupies while it runs."""
-    sidecars = filter(is_sidecar, spec.get("initContainers") or ())
     return tuple(
         (port.get("hostIP") or _ANY_ADDRESS, port.get("protocol") or "TCP", port["hostPort"])
-        for container in (*sidecars, *spec["containers"])
+        for container in running_containers(spec)
         for port in container.get("ports") or ()
         if port.get("hostPort")
     )

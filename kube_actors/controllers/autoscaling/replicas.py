@@ -12,6 +12,7 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, has_condition, parse_quantity
 from kube_actors.api.conditions import find_condition
+from kube_actors.api.containers import running_containers
 from kube_actors.controllers.loop import seconds
 
 CPU_INITIALIZATION_S = 300.0
@@ -122,11 +123,8 @@ def requests_of(pods: Iterable[Object], resource: str, container: str) -> dict[s
         if whole is not None and not container:
             result[name] = parse_quantity(whole).milli()
             continue
-        sidecars = (
-            one for one in spec.get("initContainers") or () if one.get("restartPolicy") == "Always"
-        )
         total = 0
-        for one in (*sidecars, *(spec.get("containers") or ())):
+        for one in running_containers(spec):
             if container and one["name"] != container:
                 continue
             request = ((one.get("resources") or {}).get("requests") or {}).get(resource)

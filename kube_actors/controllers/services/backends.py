@@ -12,6 +12,7 @@ from typing import Any
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
+from kube_actors.api.containers import running_containers
 from kube_actors.controllers.loop import (
     Record,
     View,
@@ -83,15 +84,6 @@ class ServiceState:
     nodes: Sequence[NodeZone] = ()
 
 
-def _sidecars_and_containers(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    sidecars = [
-        container
-        for container in spec.get("initContainers") or ()
-        if container.get("restartPolicy") == "Always"
-    ]
-    return [*sidecars, *(spec.get("containers") or ())]
-
-
 def backend_pod(obj: Object) -> BackendPod:
     """Build a pod's cache record for the endpoint controllers."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
@@ -104,7 +96,7 @@ def backend_pod(obj: Object) -> BackendPod:
             sys.intern(port.get("protocol", "TCP")),
             int(port.get("containerPort", 0)),
         )
-        for container in _sidecars_and_containers(spec)
+        for container in running_containers(spec)
         for port in container.get("ports") or ()
         if port.get("name")
     )
