@@ -149,6 +149,16 @@ class Kind:
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
+    def root_path(self) -> str:
+        """The URL prefix of the kind's group version, such as ``/api/v1`` or ``/apis/apps/v1``."""
+        return f"/apis/{self.group}/{self.version}" if self.group else f"/api/{self.version}"
+
+    @property
+    def qualified(self) -> str:
+        """The resource's full name, ``plural.version.group``; only the plural in the core group."""
+        return f"{self.plural}.{self.version}.{self.group}" if self.group else self.plural
+
+    @property
     def list_kind(self) -> str:
         """The name of the list kind, such as ``PodList``."""
         return self.custom.list_kind if self.custom else self.kind + "List"

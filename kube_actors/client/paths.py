@@ -3,17 +3,12 @@
 from kube_actors.api import Kind
 
 
-def group_path(group: str, version: str) -> str:
-    """Return the URL prefix of an API group version, such as ``/api/v1`` or ``/apis/apps/v1``."""
-    return f"/apis/{group}/{version}" if group else f"/api/{version}"
-
-
 def path_of(kind: Kind, namespace: str | None = None, name: str = "", subresource: str = "") -> str:
     """Return the URL path of a resource's collection, or of the object ``name`` in it.
 
     Without a namespace, the path covers all namespaces.
     """
-    parts = [group_path(kind.group, kind.version)]
+    parts = [kind.root_path]
     if namespace and kind.namespaced:
         if not isinstance(namespace, str):
             raise TypeError(f"a namespace must be a string, not {namespace!r}")

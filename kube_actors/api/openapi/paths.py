@@ -120,7 +120,7 @@ _NO_TYPE = "io.k8s.apimachinery.pkg.runtime.RawExtension"
 
 def of_kind(kind: Kind) -> Document:
     """Return the OpenAPI ``paths`` entries of one resource and its subresources."""
-    root = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
+    root = kind.root_path
     scope = "/namespaces/{namespace}" if kind.namespaced else ""
     base = f"{root}{scope}/{kind.plural}"
     found = {base: _collection(kind)}

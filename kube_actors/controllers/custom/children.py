@@ -12,7 +12,6 @@ from kube_actors.controllers.custom.writes import (
     delete_child,
     guarded,
     has_other_owner,
-    qualified,
 )
 
 
@@ -45,7 +44,7 @@ class Children:
         return [
             (kind, child)
             for kind in self._kinds
-            for child in view.indexed(qualified(kind), OWNER_INDEX, owner_uid)
+            for child in view.indexed(kind.qualified, OWNER_INDEX, owner_uid)
         ]
 
     async def plan(
@@ -57,7 +56,7 @@ class Children:
         kept, taken = set(), []
         for kind, apply in apply_children(owner, children, self._kinds, self._manager):
             kept.add((kind, apply.namespace, apply.name))
-            child = view.get(qualified(kind), apply.namespace, apply.name)
+            child = view.get(kind.qualified, apply.namespace, apply.name)
             if self._namespace and apply.namespace not in ("", self._namespace):
                 found = await self._read(kind, apply.namespace, apply.name)
                 child = cached(found) if found else None

@@ -21,7 +21,6 @@ from kube_actors.controllers.custom.children import Children
 from kube_actors.controllers.custom.context import OWNER_INDEX, Cached, Context, Result, cached
 from kube_actors.controllers.custom.hot_loops import HOT_RECONCILES, Reconciled, caused, warning
 from kube_actors.controllers.custom.writes import (
-    qualified,
     set_finalizers,
     set_status,
 )
@@ -190,7 +189,7 @@ class _Adapter:
         self._kind = kinds[custom.kind]
         self._owns = [kinds[each] for each in custom.owns]
         self._mapped = {kinds[each]: (each, to) for each, to in custom.watches.items() if to}
-        self._watched = {qualified(kind): kind for kind in kinds.values()}
+        self._watched = {kind.qualified: kind for kind in kinds.values()}
         self._children = Children(client, self._owns, custom.name, custom.namespace)
         self._threads = anyio.CapacityLimiter(custom.workers)
         self._reported_slow = False
@@ -259,7 +258,7 @@ class _Adapter:
             return []
 
     def _gather(self, view: loop.View, key: str) -> tuple[loop.View, Cached] | None:
-        record = view.get(qualified(self._kind), *loop.split_key(key))
+        record = view.get(self._kind.qualified, *loop.split_key(key))
         return None if record is None else (view, record)
 
     async def _reconcile(

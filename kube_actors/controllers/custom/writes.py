@@ -14,17 +14,9 @@ _NO_OBJECT_VERSION = "1"
 """As a precondition, lets an apply create an object but not change one that exists."""
 
 
-def qualified(kind: Kind) -> str:
-    """Return a kind's fully qualified resource name, ``plural.version.group``.
-
-    For a kind in the core group, the result is just the plural.
-    """
-    return f"{kind.plural}.{kind.version}.{kind.group}" if kind.group else kind.plural
-
-
 def set_finalizers(kind: Kind, record: Cached, finalizers: Sequence[str]) -> Patch:
     """Replace an object's finalizers, unless the object has changed since it was cached."""
-    patch = record.patch(qualified(kind), metadata={"finalizers": list(finalizers)})
+    patch = record.patch(kind.qualified, metadata={"finalizers": list(finalizers)})
     about = reference_to(orjson.loads(record.json))
     announce = Announce(about, failed_reason="FailedFinalizer", failed_message="{error}")
     return evolve(patch, announce=announce)
@@ -46,7 +38,7 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
         {"op": "add", "path": "/status", "value": wanted},
     ]
     yield Patch(
-        qualified(kind),
+        kind.qualified,
         meta.get("namespace", ""),
         meta["name"],
         body,
@@ -75,7 +67,7 @@ def apply_children(
         namespace = _namespace_of(child, kind, about.namespace)
         others = [other for other in meta.get("ownerReferences", ()) if other["uid"] != about.uid]
         meta["ownerReferences"] = [*others, about.as_controller()]
-        name = qualified(evolve(kind, version=child["apiVersion"].rpartition("/")[2]))
+        name = evolve(kind, version=child["apiVersion"].rpartition("/")[2]).qualified
         yield (
             kind,
             Patch(
@@ -126,7 +118,7 @@ def delete_child(owner: Object, kind: Kind, child: Cached) -> Delete:
     about = reference_to(owner)
     announce = Announce(about, failed_reason="FailedDelete", failed_message="{name}: {error}")
     return Delete(
-        qualified(kind), child.namespace, child.name, child.uid, "Background", announce=announce
+        kind.qualified, child.namespace, child.name, child.uid, "Background", announce=announce
     )
 
 

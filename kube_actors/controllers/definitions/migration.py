@@ -91,12 +91,12 @@ def _page(
     about = (migration["metadata"]["uid"], defined.get("uid"), defined.get("generation"))
     place = round_.memory if round_.memory and round_.memory.about == about else _Position(about)
     token = place.tried if round_.failure else place.following
-    path = f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{kind.plural}"
+    path = f"{kind.root_path}/{kind.plural}"
     (page,) = round_.need(Fetch(path, (("limit", str(PAGE)), ("continue", token))))
     if isinstance(page, StatusError):
         told = _told(migration, round_, "Running", str(page))
         return (*told, Remember(_Position(about)), RequeueAfter(_RETRY_S))
-    name = f"{kind.plural}.{kind.version}.{kind.group}" if kind.group else kind.plural
+    name = kind.qualified
     metadata = [item["metadata"] for item in page["items"]]
     patches = Together(
         tuple(Patch(name, m.get("namespace", ""), m["name"], {}, gone_ok=True) for m in metadata)

@@ -113,5 +113,4 @@ def workload_selector(selector: Any) -> LabelSelector | None:
 
 def scale_path(kind: Kind, namespace: str, name: str) -> str:
     """Return the path of a workload's Scale."""
-    group = f"/apis/{kind.group}" if kind.group else "/api"
-    return f"{group}/{kind.version}/namespaces/{namespace}/{kind.plural}/{name}/scale"
+    return f"{kind.root_path}/namespaces/{namespace}/{kind.plural}/{name}/scale"
