@@ -77,18 +77,13 @@ class Client(Verbs, PodStreaming):
             attempt_s: Timeout of each attempt.
             retry_s: How long to keep retrying when no server accepts the request.
         """
-        transport = self.transport.with_timeouts(attempt_s=attempt_s, retry_s=retry_s)
-        return Client(
-            self.actor,
-            transport.apiservers,
-            kinds=self.kinds,
-            transport=transport,
-            namespace=self.namespace,
-        )
+        return self._over(self.transport.with_timeouts(attempt_s=attempt_s, retry_s=retry_s))
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "Client":
         """Return a copy of this client that acts as ``user`` in ``groups``."""
-        transport = self.transport.acting_as(user, groups)
+        return self._over(self.transport.acting_as(user, groups))
+
+    def _over(self, transport: FailoverTransport) -> "Client":
         return Client(
             self.actor,
             transport.apiservers,

@@ -27,7 +27,7 @@ from kube_actors.actor import (
 from kube_actors.api import StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.errors import api_error
-from kube_actors.client.messages import ApiRequest, ApiResponse
+from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 
 _NOT_RECEIVED = (Unreachable, Overloaded)
@@ -37,7 +37,7 @@ _REQUESTS = "rest_client_requests_total"
 MEANINGS = {_REQUESTS: "Requests to API servers, by status code, method and host."}
 
 
-def status_of(response: ApiResponse) -> StatusError:
+def status_of(response: ApiResponse | ApiRefused) -> StatusError:
     """Convert a failed API response to the ``StatusError`` that its body describes."""
     try:
         body = orjson.loads(response.body)

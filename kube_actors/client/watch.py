@@ -14,7 +14,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import from_status
 from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
-from kube_actors.client.transport import FailoverTransport
+from kube_actors.client.transport import FailoverTransport, status_of
 
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
@@ -79,7 +79,4 @@ class Watch:
             return api_error(error)
         if error.status in {500, 503, 504}:
             self._transport.avoid(self.apiserver)
-        try:
-            return from_status(orjson.loads(error.body), error.status)
-        except orjson.JSONDecodeError:
-            return from_status(bytes(error.body).decode(errors="replace"), error.status)
+        return status_of(error)

@@ -14,6 +14,7 @@ from kube_actors.api import Object, errors
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, WatchBatch, WatchEvent
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.remote.transport import Transport, closing
+from kube_actors.client.transport import status_of
 from kube_actors.client.watch import INITIAL_EVENTS_END
 
 _NO_FALLBACK = (401, 410, 429)
@@ -73,7 +74,7 @@ async def _send_listed(transport: Transport, request: ApiRequest, delivery: Deli
             async with transport.open(listing, delivery) as response:
                 return with_item_types(orjson.loads(await response.aread()))
         except ApiRefused as refused:
-            raise errors.from_status(_parsed(refused.body), refused.status) from None
+            raise status_of(refused) from None
         except (AttributeError, TypeError, ValueError):
             raise errors.generic(500, "the response is not a list of objects") from None
 
@@ -90,13 +91,6 @@ async def _send_listed(transport: Transport, request: ApiRequest, delivery: Deli
     }
     await writer.send(WatchBatch((_event("BOOKMARK", end),)))
     return version
-
-
-def _parsed(body: Blob) -> object:
-    try:
-        return orjson.loads(body)
-    except ValueError:
-        return bytes(body).decode(errors="replace")
 
 
 def _decode(line: bytes) -> WatchEvent:

@@ -13,7 +13,7 @@ from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.errors import api_error
-from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
+from kube_actors.client.messages import ApiRefused, ApiRequest
 from kube_actors.client.streaming.sessions import (
     SessionInput,
     SessionOutput,
@@ -119,7 +119,7 @@ async def open_api_stream(
         async with transport.actor.stream(transport.apiserver, transport.signed(request)) as items:
             yield items
     except ApiRefused as refusal:
-        raise status_of(ApiResponse(refusal.status, refusal.body)) from None
+        raise status_of(refusal) from None
     except ActorError as error:
         raise api_error(error) from None
 
