@@ -8,7 +8,7 @@ import attrs
 from kube_actors._base.frozen import define
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.cel import InlineBudgetExceeded, run_within_budget
-from kube_actors.apiserver.cache import Form, ResourceCache, as_of
+from kube_actors.apiserver.cache import Entry, Form, ResourceCache, as_of
 from kube_actors.apiserver.custom import Conversion
 from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.objects import encode_value, to_served, to_stored
@@ -74,6 +74,13 @@ class Call:
     def name(self) -> str:
         """The object's name from the request's URL, or "" in a request for a collection."""
         return self.target.name
+
+    def entry(self, name: str) -> Entry:
+        """Return a cached object of the requested resource; raises ``StatusError`` 404."""
+        entry = self.server.cached(self.kind).get(self.namespace, name)
+        if entry is None:
+            raise errors.not_found(self.kind, name)
+        return entry
 
     def readable(self) -> tuple[ResourceCache, int]:
         """Return the watch cache of the requested resource, and the revision that it reflects.

@@ -22,7 +22,6 @@ from kube_actors.api import (
 from kube_actors.api.conditions import drop_condition
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.apiserver.admission import restrict_delete
-from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
@@ -73,9 +72,7 @@ async def evict(call: Call) -> ApiServerResponse:
 
 async def _read(call: Call) -> Object:
     await call.server.read_index.wait()
-    entry: Entry | None = call.server.cached(call.kind).get(call.namespace, call.name)
-    if entry is None:
-        raise errors.not_found(call.kind, call.name)
+    entry = call.entry(call.name)
     pod = entry.decode()
     restrict_delete(call.user, call.kind, pod, call.target.subresource)
     meta = {**pod["metadata"], "resourceVersion": str(entry.revision)}

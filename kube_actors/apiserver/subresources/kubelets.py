@@ -1,7 +1,7 @@
 """Find the pod, kubelet and container of a request, and convert kubelet errors."""
 
 from kube_actors.actor import ActorError, DeadlineExceeded, Unreachable
-from kube_actors.api import Object, containers_of, errors
+from kube_actors.api import Kind, Object, containers_of, errors
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.client import KubeletRefused
@@ -10,10 +10,7 @@ from kube_actors.client import KubeletRefused
 async def find_pod(call: Call) -> Object:
     """Return the pod that the path names; raises ``StatusError`` 404."""
     await catch_up(call.server, "")
-    entry = call.server.cached(call.kind).get(call.namespace, call.name)
-    if entry is None:
-        raise errors.not_found(call.kind, call.name)
-    return entry.decode()
+    return call.entry(call.name).decode()
 
 
 def kubelet_of(name: str, pod: Object) -> str:
@@ -63,3 +60,13 @@ def refusal(kubelet: str, error: ActorError, what: str) -> errors.StatusError:
     if isinstance(error, Unreachable | DeadlineExceeded):
         return errors.internal(f"{kubelet} does not answer: {error}")
     return errors.internal(f"{what} failed: {error}")
+
+
+def options_kind(name: str, **properties: Object) -> Kind:
+    """Return the kind under which admission sees the options of a CONNECT request."""
+    plural = name.lower()
+    schema = {"type": "object", "properties": properties}
+    return Kind(
+        group="", version="v1", kind=name, plural=plural, singular=plural, schema=name,
+        definition=schema,
+    )  # fmt: skip

@@ -38,6 +38,7 @@ from kube_actors.apiserver.aggregation import (
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import ApiServerResponse, ProxyResponse, Relayed
+from kube_actors.apiserver.subresources.kubelets import options_kind
 from kube_actors.apiserver.verbs import connected
 from kube_actors.apiserver.webhooks import (
     ServiceReference,
@@ -80,10 +81,7 @@ async def proxy(call: Call) -> ApiServerResponse | ProxyResponse:
             301, b"", "text/plain", headers=(("location", quote(there, safe="/?&=%:")),)
         )
     await catch_up(call.server, "")
-    entry = call.server.cached(call.kind).get(call.namespace, name)
-    if entry is None:
-        raise errors.not_found(call.kind, name)
-    obj = entry.decode()
+    obj = call.entry(name).decode()
     if call.kind.plural == "nodes" and port in ("", _KUBELET_PORT):
         return ProxyResponse(_as_relayed(call, await _ask_kubelet(call, name, path)))
     found = {"pods": _of_pod, "services": _of_service, "nodes": _of_node}[call.kind.plural]
@@ -96,12 +94,7 @@ async def proxy(call: Call) -> ApiServerResponse | ProxyResponse:
 def _options(kind: Kind) -> Kind:
     taken = kind.subresource("proxy")
     assert taken is not None
-    plural = taken.kind.lower()
-    schema = {"type": "object", "properties": {"path": {"type": "string"}}}
-    return Kind(
-        group="", version="v1", kind=taken.kind, plural=plural, singular=plural,
-        schema=taken.kind, definition=schema,
-    )  # fmt: skip
+    return options_kind(taken.kind, path={"type": "string"})
 
 
 def _parts(call: Call) -> tuple[str, str, str]:

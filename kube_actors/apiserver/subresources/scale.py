@@ -88,9 +88,7 @@ async def get_scale(call: Call) -> ApiServerResponse:
     Raises ``StatusError`` 404 if the workload does not exist.
     """
     call.warnings.extend(await catch_up(call.server, ""))
-    entry = call.server.cached(call.kind).get(call.namespace, call.name)
-    if entry is None:
-        raise errors.not_found(call.kind, call.name)
+    entry = call.entry(call.name)
     await call.prepare(entry.value)
     obj = call.served(Stored(entry.value, entry.revision))
     if call.kind.custom and _counts(call.kind, obj)[0] is None:

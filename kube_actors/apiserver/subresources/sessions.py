@@ -18,6 +18,7 @@ from kube_actors.apiserver.subresources.kubelets import (
     container_of,
     find_pod,
     kubelet_of,
+    options_kind,
     refusal,
 )
 from kube_actors.apiserver.verbs import connected
@@ -37,19 +38,14 @@ _PORTS_MAX = 127
 """Each forwarded port needs two channels, and a channel number is one byte."""
 
 
-def _kind(name: str, **properties: Object) -> Kind:
-    plural = name.lower()
-    schema = {"type": "object", "properties": properties}
-    return Kind(
-        group="", version="v1", kind=name, plural=plural, singular=plural, schema=name,
-        definition=schema,
-    )  # fmt: skip
-
-
 _OPTIONS = {**{each: {"type": "boolean"} for each in _STREAMS}, "container": {"type": "string"}}
-_EXEC = _kind("PodExecOptions", **_OPTIONS, command={"type": "array", "items": {"type": "string"}})
-_ATTACH = _kind("PodAttachOptions", **_OPTIONS)
-_FORWARD = _kind("PodPortForwardOptions", ports={"type": "array", "items": {"type": "integer"}})
+_EXEC = options_kind(
+    "PodExecOptions", **_OPTIONS, command={"type": "array", "items": {"type": "string"}}
+)
+_ATTACH = options_kind("PodAttachOptions", **_OPTIONS)
+_FORWARD = options_kind(
+    "PodPortForwardOptions", ports={"type": "array", "items": {"type": "integer"}}
+)
 
 
 async def execute(call: Call) -> SessionResponse:

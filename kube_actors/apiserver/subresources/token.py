@@ -45,9 +45,7 @@ async def request_token(call: Call) -> ApiServerResponse:
     await validate_body(call, body)
     check_request(call.namespace, call.name, body.get("metadata") or {}, expires_s)
     await server.read_index.wait()
-    entry = server.cached(call.kind).get(call.namespace, call.name)
-    if entry is None:
-        raise errors.not_found(call.kind, call.name)
+    entry = call.entry(call.name)
     account = (call.namespace, call.name)
     restrict_token(call.user, server.cache, account, spec, partial(_may_ask, call))
     wanted = tuple(spec.get("audiences") or audiences(server.config))
