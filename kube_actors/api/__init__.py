@@ -30,7 +30,15 @@ from kube_actors.api.amounts import (
     read_amounts,
 )
 from kube_actors.api.causes import Cause, aggregate, quote
-from kube_actors.api.conditions import has_condition, new_condition
+from kube_actors.api.conditions import (
+    Condition,
+    drop_condition,
+    find_condition,
+    has_condition,
+    is_true,
+    new_condition,
+    set_condition,
+)
 from kube_actors.api.containers import (
     HostPort,
     allocated_spec,
@@ -40,6 +48,7 @@ from kube_actors.api.containers import (
     is_sidecar,
     ports_collide,
     resources_by_name,
+    running_containers,
     with_resources,
 )
 from kube_actors.api.device_claims import DEVICE_FINALIZER, device_claims_of
@@ -117,6 +126,7 @@ __all__ = [
     "Amounts",
     "BUILTIN",
     "Cause",
+    "Condition",
     "Custom",
     "DEVICE_FINALIZER",
     "Definition",
@@ -142,7 +152,9 @@ __all__ = [
     "containers_of",
     "device_claims_of",
     "discovery",
+    "drop_condition",
     "errors",
+    "find_condition",
     "forbidden",
     "from_status",
     "has_condition",
@@ -151,6 +163,7 @@ __all__ = [
     "is_ip_address",
     "is_quantity",
     "is_sidecar",
+    "is_true",
     "names",
     "new_condition",
     "parse_quantity",
@@ -167,7 +180,9 @@ __all__ = [
     "decimal_of",
     "restored_between",
     "restricted_labels",
+    "running_containers",
     "service_unavailable",
+    "set_condition",
     "shared_condition",
     "shared_labels",
     "subresource_kind",

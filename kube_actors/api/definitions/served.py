@@ -46,10 +46,8 @@ def _kinds(definition: Object, schema: Callable[[str], Object]) -> tuple[Kind, .
     if not definition.get("spec"):
         return ()
     spec, status = definition["spec"], definition.get("status") or {}
-    names = status.get("acceptedNames") or {}
-    if not is_true(status.get("conditions"), "Established") and not is_true(
-        status.get("conditions"), "NamesAccepted"
-    ):
+    names, conditions = status.get("acceptedNames") or {}, status.get("conditions")
+    if not is_true(conditions, "Established") and not is_true(conditions, "NamesAccepted"):
         return ()
     if not all(names.get(key) for key in ("plural", "singular", "kind", "listKind")):
         return ()

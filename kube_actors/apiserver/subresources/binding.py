@@ -3,8 +3,7 @@
 from functools import partial
 from typing import Any
 
-from kube_actors.api import BUILTIN, Cause, Object, errors, subresource_kind
-from kube_actors.api.conditions import drop_condition
+from kube_actors.api import BUILTIN, Cause, Object, drop_condition, errors, subresource_kind
 from kube_actors.api.validation import metadata_annotations, metadata_labels
 from kube_actors.apiserver.admission import topology
 from kube_actors.apiserver.call import Call

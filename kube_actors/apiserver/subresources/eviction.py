@@ -14,12 +14,12 @@ from kube_actors.api import (
     Cause,
     Object,
     StatusError,
+    drop_condition,
     errors,
     has_condition,
     new_condition,
     subresource_kind,
 )
-from kube_actors.api.conditions import drop_condition
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.apiserver.admission import restrict_delete
 from kube_actors.apiserver.call import Call

@@ -19,8 +19,8 @@ from kube_actors.api import (
     StatusError,
     new_condition,
     parse_quantity,
+    set_condition,
 )
-from kube_actors.api.conditions import set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.controllers.autoscaling.behavior import (

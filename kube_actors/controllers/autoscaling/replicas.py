@@ -10,9 +10,13 @@ from math import ceil
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, has_condition, parse_quantity
-from kube_actors.api.conditions import find_condition
-from kube_actors.api.containers import running_containers
+from kube_actors.api import (
+    Object,
+    find_condition,
+    has_condition,
+    parse_quantity,
+    running_containers,
+)
 from kube_actors.controllers.loop import seconds
 
 CPU_INITIALIZATION_S = 300.0

@@ -6,8 +6,7 @@ empty list is conclusive.
 
 from collections.abc import Sequence
 
-from kube_actors.api import Object, StatusError, aggregate
-from kube_actors.api.conditions import find_condition, is_true
+from kube_actors.api import Object, StatusError, aggregate, find_condition, is_true
 from kube_actors.api.definitions import CLEANUP, with_condition
 from kube_actors.controllers.definitions.record import KIND, definition_record
 from kube_actors.controllers.loop import (
@@ -57,7 +56,7 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
         told = ("InstanceDeletionCompleted", "removed all instances")
         return _let_go(state, definition, told, round_)
     errors = [each.message for each in round_.failures("delete")]
-    if not errors and _reason(definition) != "InstanceDeletionInProgress":
+    if not errors and _terminating(definition).get("reason") != "InstanceDeletionInProgress":
         text = "CustomResource deletion is in progress"
         begun = _told(state, definition, True, "InstanceDeletionInProgress", text, round_)
         return (begun,)
@@ -71,16 +70,13 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
 
 
 def _failed(state: Whole, definition: Object, message: str, round_: Round) -> tuple[Effect, ...]:
-    if (find_condition(definition["status"].get("conditions"), "Terminating") or {}).get(
-        "message"
-    ) == message:
+    if _terminating(definition).get("message") == message:
         return ()
     return (_told(state, definition, True, "InstanceDeletionFailed", message, round_),)
 
 
-def _reason(definition: Object) -> str:
-    found = find_condition(definition["status"].get("conditions"), "Terminating")
-    return str(found["reason"]) if found else ""
+def _terminating(definition: Object) -> Object:
+    return find_condition(definition["status"].get("conditions"), "Terminating") or {}
 
 
 def _told(
@@ -96,7 +92,7 @@ def _let_go(
     state: Whole, definition: Object, told: tuple[str, str], round_: Round
 ) -> tuple[Effect, ...]:
     rest = [each for each in definition["metadata"]["finalizers"] if each != CLEANUP]
-    if rest and _reason(definition) != told[0]:
+    if rest and _terminating(definition).get("reason") != told[0]:
         # Other finalizers keep the CRD, so first report that its custom resources are gone.
         return (_told(state, definition, False, *told, round_),)
     return (state.patch(KIND, metadata={"finalizers": rest or None}),)

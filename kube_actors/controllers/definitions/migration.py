@@ -6,8 +6,7 @@ page; a new leader or a change to the CRD restarts the pass. After a full pass t
 """
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Kind, Object, StatusError, new_condition
-from kube_actors.api.conditions import is_true, set_condition
+from kube_actors.api import Kind, Object, StatusError, is_true, new_condition, set_condition
 from kube_actors.controllers.definitions.record import KIND as DEFINITIONS
 from kube_actors.controllers.loop import (
     Controller,

@@ -15,7 +15,6 @@ from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, Propagation
-from kube_actors.api.copy_on_write import dropped
 
 
 @frozen
@@ -40,7 +39,8 @@ class Reference:
 
     def as_controller(self) -> Object:
         """Return the owner reference by which this object controls another."""
-        named = dropped(self.to_object(), "namespace")
+        named = self.to_object()
+        del named["namespace"]
         return {**named, "controller": True, "blockOwnerDeletion": True}
 
 

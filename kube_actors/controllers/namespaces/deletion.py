@@ -10,8 +10,7 @@ deleted.
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from kube_actors.api import Kind, Kinds, Object, StatusError, new_condition
-from kube_actors.api.conditions import set_condition
+from kube_actors.api import Kind, Kinds, Object, StatusError, new_condition, set_condition
 from kube_actors.controllers.loop import (
     Controller,
     Delete,

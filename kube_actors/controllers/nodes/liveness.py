@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, new_condition, shared_condition
-from kube_actors.api.conditions import Condition, find_condition
+from kube_actors.api import Condition, Object, find_condition, new_condition, shared_condition
 from kube_actors.controllers.config import (
     NODE_MONITOR_GRACE_S,
     NODE_MONITOR_PERIOD_S,

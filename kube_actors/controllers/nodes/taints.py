@@ -8,8 +8,7 @@ A node that is not ready gets ``NoSchedule`` at once, and ``NoExecute`` when the
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from kube_actors.api import NOT_READY, UNREACHABLE, UNSCHEDULABLE
-from kube_actors.api.conditions import is_true
+from kube_actors.api import NOT_READY, UNREACHABLE, UNSCHEDULABLE, is_true
 from kube_actors.controllers.nodes.liveness import NodeRecord
 
 PRESSURE_TAINTS = {

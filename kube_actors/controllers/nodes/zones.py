@@ -10,8 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
-from kube_actors.api.conditions import find_condition
+from kube_actors.api import Object, find_condition
 from kube_actors.controllers.loop import (
     Controller,
     Effect,

@@ -9,8 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
-from kube_actors.api.conditions import find_condition
+from kube_actors.api import Object, find_condition
 from kube_actors.controllers.loop import (
     Patch,
     Record,

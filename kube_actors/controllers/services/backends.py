@@ -11,8 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
-from kube_actors.api.containers import running_containers
+from kube_actors.api import Object, running_containers
 from kube_actors.controllers.loop import (
     Record,
     View,

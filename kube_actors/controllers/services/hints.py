@@ -5,8 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, parse_quantity
-from kube_actors.api.conditions import is_true
+from kube_actors.api import Object, is_true, parse_quantity
 from kube_actors.controllers.loop import Record, identity
 
 AUTO = "Auto"

@@ -9,8 +9,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, new_condition
-from kube_actors.api.conditions import set_condition
+from kube_actors.api import Object, new_condition, set_condition
 from kube_actors.controllers.loop import (
     Controller,
     Effect,

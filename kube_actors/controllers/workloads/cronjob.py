@@ -11,8 +11,7 @@ from datetime import UTC, datetime, tzinfo
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
-from kube_actors.api.conditions import is_true
+from kube_actors.api import Object, is_true
 from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
 from kube_actors.controllers.loop import (
     Announce,

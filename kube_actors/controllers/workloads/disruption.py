@@ -12,8 +12,7 @@ from collections.abc import Mapping, Sequence
 from attrs import asdict, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, StatusError, new_condition
-from kube_actors.api.conditions import Condition, set_condition
+from kube_actors.api import Condition, Object, StatusError, new_condition, set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (

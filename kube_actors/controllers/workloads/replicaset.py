@@ -15,8 +15,7 @@ import orjson
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, new_condition
-from kube_actors.api.conditions import drop_condition, find_condition, set_condition
+from kube_actors.api import Object, drop_condition, find_condition, new_condition, set_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (

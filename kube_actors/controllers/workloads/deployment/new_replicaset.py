@@ -6,7 +6,7 @@ incremented, and the next reconcile computes a different name.
 
 from typing import Any
 
-from kube_actors.api.conditions import find_condition
+from kube_actors.api import find_condition
 from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, reference_to
 from kube_actors.controllers.objects import write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout

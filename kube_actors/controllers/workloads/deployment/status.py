@@ -8,8 +8,7 @@ got better for ``progressDeadlineSeconds``. ``kubectl rollout status`` reads exa
 from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.api import Object, new_condition
-from kube_actors.api.conditions import Condition, drop_condition, find_condition
+from kube_actors.api import Condition, Object, drop_condition, find_condition, new_condition
 from kube_actors.controllers.loop import Failure, Round, seconds
 from kube_actors.controllers.workloads.deployment.rollout import Strategy
 from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState

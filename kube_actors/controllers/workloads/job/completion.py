@@ -5,8 +5,7 @@ in pkg/controller/job); reasons and messages are Kubernetes'.
 """
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
-from kube_actors.api.conditions import find_condition, is_true
+from kube_actors.api import Object, find_condition, is_true
 from kube_actors.controllers.loop import seconds
 from kube_actors.controllers.workloads.job.counting import Count
 from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy

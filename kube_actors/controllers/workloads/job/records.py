@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, decimal_of
-from kube_actors.api.conditions import find_condition
+from kube_actors.api import Object, decimal_of, find_condition
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Record,

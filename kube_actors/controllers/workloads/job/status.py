@@ -8,8 +8,7 @@ waits until every pod is counted and none is running. Reasons and messages are K
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import new_condition
-from kube_actors.api.conditions import is_true, set_condition
+from kube_actors.api import is_true, new_condition, set_condition
 from kube_actors.controllers.loop import Effect, Emit, Round
 from kube_actors.controllers.workloads.job.completion import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.counting import Count
