@@ -226,9 +226,9 @@ class Diagnosis:
             situations = ", ".join(dict.fromkeys(cause.situation for cause in self.causes))
             lines.append(f"same cause ({situations}), in further runs: {other_faults}")
         if symptoms := [*dict.fromkeys(run.symptom for run in self.also if run.symptom)]:
-            lines.append(f"its other symptoms: {_abbreviate(symptoms, '; ')}")
+            lines.append(f"its other symptoms: {abbreviate(symptoms, '; ')}")
         if other_scenarios:
-            lines.append(f"also in: {_abbreviate(other_scenarios, ', ')}")
+            lines.append(f"also in: {abbreviate(other_scenarios, ', ')}")
         if self.replay:
             lines.append(f"replay: {self.replay}")
         lines += [f"id: {identifier}" for identifier in self.ids]
@@ -381,7 +381,7 @@ class Verdict:
         for learned in sorted(self.mask.learned):
             resource, name, path = learned.split(" ", 2)
             paths[f"{resource} {name}"].append("its existence" if path == COUNT else path)
-        fields = [f"{key} {_abbreviate(names, ', ')}" for key, names in paths.items()]
+        fields = [f"{key} {abbreviate(names, ', ')}" for key, names in paths.items()]
         compared = written(self.fault_free)
         names = [
             " ".join(pattern)
@@ -389,10 +389,10 @@ class Verdict:
             if pattern[0] in compared
         ]
         return [
-            f"differs without faults, so not compared: {_abbreviate(fields, '; ')}"
+            f"differs without faults, so not compared: {abbreviate(fields, '; ')}"
             if fields
             else "",
-            f"generated names: {_abbreviate(names, ', ')}" if names else "",
+            f"generated names: {abbreviate(names, ', ')}" if names else "",
         ]
 
     def __str__(self) -> str:
@@ -417,7 +417,8 @@ class Verdict:
         ]
 
 
-def _abbreviate(items: list[str], separator: str) -> str:
+def abbreviate(items: list[str], separator: str) -> str:
+    """Join the first few items, and count the others."""
     more = len(items) - _LISTED_MAX
     return separator.join(items[:_LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
 

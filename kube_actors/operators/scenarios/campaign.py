@@ -6,7 +6,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
 
 from attrs import evolve
 
@@ -16,11 +15,10 @@ from kube_actors.operators.baseline import Baseline
 from kube_actors.operators.cache import Cache
 from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.comparison import Mask
-from kube_actors.operators.confirmation import Attempt, Plan
+from kube_actors.operators.confirmation import Attempt
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
-from kube_actors.operators.grouping import add_finding, index_of_cause
+from kube_actors.operators.grouping import index_of_cause
 from kube_actors.operators.injection_points import InjectionPoint, find_points
-from kube_actors.operators.paths import ORACLE
 from kube_actors.operators.record import Record
 from kube_actors.operators.run import check_start, run_once
 from kube_actors.operators.scenarios.generation import (
@@ -30,13 +28,13 @@ from kube_actors.operators.scenarios.generation import (
     generate,
     select_scenarios,
 )
+from kube_actors.operators.scenarios.judge import Judge
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
-from kube_actors.operators.search import Progress, confirm, default_jobs, search
-from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
+from kube_actors.operators.search import Progress, default_jobs, search
+from kube_actors.operators.verdict import Verdict, abbreviate
 
 TIME_S = 300.0
-_NAMES_MAX = 4
 _SHARES, _COMMAND_SHARES = (1, 2), (4, 10)
 """The injections that follow each scenario, while high-priority ones wait and after that.
 
@@ -117,8 +115,9 @@ def search_scenarios(
             expired=lambda: clock() >= deadline_s,
             keeps_started=True,
         )
-        campaign = _Campaign(baseline, limits, clock, deadline_s, progress)
-        campaign.start(selected, points, with_faults)
+        _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress).start(
+            points
+        )
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
@@ -138,14 +137,6 @@ def _require_example(test: OperatorTest) -> None:
         raise InvalidTest("scenarios are generated from an example: give one")
 
 
-class _Reference(NamedTuple):
-    """A scenario's test, and the fault-free run with which its other runs are compared."""
-
-    test: OperatorTest
-    record: Record
-    mask: Mask
-
-
 class _Campaign:
     """Runs the generated scenarios and their injection points until a limit is reached.
 
@@ -155,13 +146,15 @@ class _Campaign:
     def __init__(
         self,
         baseline: Baseline,
+        scenarios: Sequence[Scenario],
+        with_faults: bool,
         limits: Budget,
         clock: Callable[[], float],
         deadline_s: float,
         progress: Progress,
     ) -> None:
         self._test = test = baseline.test
-        self._jobs = baseline.jobs
+        self._baseline = baseline
         self._verdict = baseline.verdict
         self._limits = limits
         self._progress = progress
@@ -172,34 +165,33 @@ class _Campaign:
         fault_free, mask = self._verdict.fault_free, self._verdict.mask
         self.checkpoints = Checkpoints(test, fault_free, mask, steps=[0])
         self._prober = Prober(test, fault_free, mask, self.checkpoints)
-        self._references: dict[str, _Reference] = {}
-        self._baselines = {OWN: baseline}
+        self._judge = Judge(baseline)
         self._cache = baseline.cache
+        self._scenarios = scenarios
+        self._with_faults = with_faults
+        self._queue = ScenarioQueue(scenarios, self._cache.turn)
         self._injections = InjectionQueue(self._cache.turn)
         self._passed: Counter[str] = Counter()
         self._skipped: dict[str, list[str]] = defaultdict(list)
         self._notes = list(self._verdict.notes)
 
-    def start(
-        self,
-        selected: Sequence[Scenario],
-        points: Sequence[str | InjectionPoint],
-        with_faults: bool,
-    ) -> None:
+    def start(self, points: Sequence[str | InjectionPoint]) -> None:
         """Replay the given injection points, or search the scenarios if there are none."""
-        if points and len(selected) > 1:
-            raise InvalidTest(f"inject needs one scenario, but {len(selected)} are selected")
+        if points and (count := len(self._scenarios)) > 1:
+            raise InvalidTest(f"inject needs one scenario, but {count} are selected")
         if points:
-            self.replay(selected[0], points)
+            self.replay(self._scenarios[0], points)
         else:
             with self.checkpoints:
-                self.run(selected, with_faults)
+                self.run()
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""
         if scenario.fallback:
             scenario = self._prober.probe(scenario).scenario
-        result = search(variant(self._test, scenario.steps), inject=points, jobs=self._jobs)
+        result = search(
+            variant(self._test, scenario.steps), inject=points, jobs=self._baseline.jobs
+        )
         verdict = self._verdict
         replayed = [evolve(finding, scenario=scenario.name) for finding in result.findings]
         tolerated = verdict.findings if self._test is not verdict.test else []
@@ -213,29 +205,27 @@ class _Campaign:
         verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
         self._progress(verdict, verdict.runs)
 
-    def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
+    def run(self) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
-        queue = ScenarioQueue(scenarios, self._cache.turn)
-        if not self._baselines[OWN].is_finished:
-            self._start_early(queue, len(scenarios))
-        batches = iter(lambda: self._next_batch(queue), [])
-        with closing(self._results(batches)) as results:
+        if not self._baseline.is_finished:
+            self._start_early()
+        with closing(self._results(iter(self._next_batch, []))) as results:
             for task, result in results:
-                self._add(queue, task, result, with_faults)
-                self._update_coverage(len(scenarios))
-        self._update_coverage(len(scenarios))
-        remaining = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
+                self._add(task, result)
+        self._update_coverage()
+        done = self._passed.total() + sum(map(len, self._skipped.values()))
+        remaining = len(self._scenarios) - done
         if self._limits.reached and (remaining or self._verdict.runs < self._injections.total):
             self._verdict.notes.append(f"stopped early, by {self._limits.reached.value}")
 
-    def _start_early(self, queue: ScenarioQueue, total: int) -> None:
+    def _start_early(self) -> None:
         """Try the likeliest points of the user's scenario, and only then finish its baseline.
 
         A run that fails is judged after that, since it may show a race that takes no fault.
         """
-        baseline, verdict, own = self._baselines[OWN], self._verdict, queue.pop()
+        baseline, verdict, own = self._baseline, self._verdict, self._queue.pop()
         self._add_reference(own, verdict.fault_free, verdict.mask)
-        conditions = self._references[OWN].mask, self._jobs
+        conditions = self._judge.references[OWN].mask, self._baseline.jobs
         count = min(_EARLY_RUNS, self._limits.runs_max, len(self._injections))
         batch = [self._injections.pop() for _ in range(count)]
         failed = []
@@ -244,20 +234,17 @@ class _Campaign:
                 if isinstance(result, Record) and result.violations:
                     failed.append((task, result))
                 else:
-                    self._add(queue, task, result, with_faults=True)
-                    self._update_coverage(total)
+                    self._add(task, result)
         verdict.notes = self._notes
         baseline.finish()
         _name_own_scenario(verdict)
-        self._jobs, self._prober.mask = baseline.jobs, verdict.mask
-        self._add(queue, own, self._run_task(own), with_faults=True)
-        self._update_coverage(total)
-        is_valid = conditions == (self._references[OWN].mask, self._jobs)
+        self._prober.mask = verdict.mask
+        self._add(own, self._run_task(own))
+        is_valid = conditions == (self._judge.references[OWN].mask, self._baseline.jobs)
         for task, record in failed:
             if self._limits.check() and self._limits.findings():
                 break
-            self._add(queue, task, record if is_valid else self._run_task(task), with_faults=True)
-            self._update_coverage(total)
+            self._add(task, record if is_valid else self._run_task(task))
 
     def _results(
         self, batches: Iterable[Sequence[Scenario | Injection]]
@@ -265,40 +252,36 @@ class _Campaign:
         """Run tasks up to a limit. Those that have started when the time is up still count."""
         return run_rounds(
             self._run_task,
-            (Round(batch, max(1, min(self._jobs, len(batch)))) for batch in batches),
+            (Round(batch, max(1, min(self._baseline.jobs, len(batch)))) for batch in batches),
             self._limits,
             on_lost=lambda task, reason: InvalidTest(f"a run was lost: {reason}"),
         )
 
-    def _add(
-        self,
-        queue: ScenarioQueue,
-        task: Scenario | Injection,
-        result: Probe | Record,
-        with_faults: bool,
-    ) -> None:
+    def _add(self, task: Scenario | Injection, result: Probe | Record) -> None:
         """Add a run's result to the verdict, to the order of further runs and to the cache."""
         findings = self._verdict.findings
         count_before = len(findings)
         ids_before = self._verdict.ids
         if isinstance(result, Probe):
-            queue.observe(result.scenario, result.record)
-            self._add_probe(result, with_faults)
+            self._queue.observe(result.scenario, result.record)
+            self._add_probe(result)
             self._cache.add(task.name, revealed=self._verdict.ids != ids_before)
         elif isinstance(task, Injection):
-            self._add_run(task, result)
+            self._judge.add_run(task, result)
             self._injections.yields.observe(result, task.point, len(findings) - count_before)
             revealed = self._verdict.ids != ids_before
             self._cache.add(task.name, revealed=revealed)
             if revealed:  # The next search reaches this run through its scenario.
                 self._cache.add(task.scenario, revealed=True)
+        self._update_coverage()
 
-    def _next_batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
+    def _next_batch(self) -> list[Scenario | Injection]:
         """Choose the next runs: scenarios, each with its share of injections.
 
         While high-priority scenarios wait, the share is small, as they may bring better injection
         points. Injections like one already tried wait until no scenario is left.
         """
+        queue = self._queue
         batch: list[Scenario | Injection] = []
         if queue and not self._passed and not self._skipped:
             # The user's scenario has run already, and its points can fill the next batch.
@@ -307,8 +290,8 @@ class _Campaign:
             if first.name == OWN:
                 return batch
         # Real-time runs are slow, so it pays to choose again after fewer of them.
-        for _ in range(self._jobs * (1 if self._test.operator.real_time else 3)):
-            if self._test.operator.real_time and len(batch) >= 5 * self._jobs:
+        for _ in range(self._baseline.jobs * (1 if self._test.operator.real_time else 3)):
+            if self._test.operator.real_time and len(batch) >= 5 * self._baseline.jobs:
                 break
             if queue:
                 batch.append(queue.pop())
@@ -316,7 +299,7 @@ class _Campaign:
                 if not self._injections.new:
                     break
                 batch.append(self._injections.pop())
-        while not queue and self._injections and len(batch) < 6 * self._jobs:
+        while not queue and self._injections and len(batch) < 6 * self._baseline.jobs:
             batch.append(self._injections.pop())
         return batch
 
@@ -327,40 +310,36 @@ class _Campaign:
         """
         if isinstance(task, Scenario):
             return self._prober.probe(task, self._verdict.findings)
-        test, record, mask = self._references[task.scenario]
+        reference = self._judge.references[task.scenario]
         try:
-            return self.checkpoints.run(test, SEED, [task.point], record, mask)
+            return self.checkpoints.run(
+                reference.test, SEED, [task.point], reference.fault_free, reference.mask
+            )
         except StepRejected:
             # A webhook may refuse a change for as long as a fault keeps the last one unfinished.
             return Record(0)
 
-    def _add_probe(self, probe: Probe, with_faults: bool) -> None:
+    def _add_probe(self, probe: Probe) -> None:
         """Add a scenario's fault-free result to the verdict, and queue its injection points.
 
         Points are queued only for a run that passed, which becomes the reference for their runs.
         """
         scenario = probe.scenario
         record = probe.record
-        verdict = self._verdict
         if probe.skipped:
             self._skipped[probe.skipped].append(scenario.name)
             return
         self._passed[re.split("[:#]", scenario.name)[0]] += 1
-        if probe.finding:
-            reference = probe.finding.reference or verdict.fault_free
-            located = evolve(probe.finding, scenario=scenario.name, reference=reference)
-            add_finding(verdict.findings, located)
-        if probe.warning:
-            add_finding(verdict.warnings, evolve(probe.warning, scenario=scenario.name))
-        if with_faults and record and not failures(record):
-            self._add_reference(scenario, record, probe.mask or verdict.mask)
+        self._judge.add_probe(probe)
+        if self._with_faults and record and not failures(record):
+            self._add_reference(scenario, record, probe.mask or self._verdict.mask)
 
     def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
         """Keep a scenario's fault-free run; the first time, queue its injection points too."""
         test = variant(self._test, scenario.steps)
         mask = evolve(mask, leaks=self._verdict.mask.leaks | record.leaks)
-        is_new = scenario.name not in self._references
-        self._references[scenario.name] = _Reference(test, record, mask.learn_volatile([record]))
+        is_new = scenario.name not in self._judge.references
+        self._judge.references[scenario.name] = Attempt(test, record, mask.learn_volatile([record]))
         if is_new:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.
@@ -369,91 +348,10 @@ class _Campaign:
             scenario_points = (point for point in points if _belongs_to_scenario(point, scenario))
             self._injections.add(scenario, record, scenario_points, stable_names)
 
-    def _add_run(self, injection: Injection, record: Record) -> None:
-        """Add a run with a fault to the verdict, after confirming any new violation."""
-        verdict = self._verdict
-        faults = (injection.point,)
-        name = injection.scenario
-        replay = f"--inject {injection.point}"
-        verdict.runs += 1
-        if not record.happened:
-            verdict.missed += 1
-        verdict.lasted_s += record.lasted_s
-        reference = self._references[name]
-        findings = list(Attempt(*reference).findings(record, faults))
-        new_invariants = {
-            finding.invariant
-            for finding in findings
-            if index_of_cause(verdict.findings, finding) is None
-        }
-        known_baseline = self._baselines.get(name)
-        if (
-            new_invariants == {"final-state"}
-            and known_baseline
-            and known_baseline.ends_as_long_run(record)
-        ):
-            findings = [finding for finding in findings if finding.invariant not in new_invariants]
-        elif new_invariants == {"no-loss"} and len(findings) == 1 and self._test.operator.real_time:
-            # It does not depend on the mask, which would take many slow runs to learn.
-            outcome = Attempt(*reference).confirm(Plan(SEED, faults, replay), record, ())
-            findings = [
-                finding for finding in outcome.confirmed if finding.invariant in new_invariants
-            ]
-        elif new_invariants:
-            baseline = (
-                known_baseline.reused()
-                if known_baseline
-                else self._scenario_baseline(reference.test)
-            )
-            if baseline.usable:
-                self._baselines[name] = baseline
-            confirmation = confirm(baseline, injection.point)
-            if not failures(confirmation.fault_free):
-                self._references[name] = _Reference(
-                    baseline.test, confirmation.fault_free, confirmation.mask
-                )
-            reference = self._references[name]
-            findings = [
-                finding
-                for finding in confirmation.findings
-                if not self._is_warned_of(finding, name)
-            ]
-            verdict.slow += confirmation.slow
-            for warning in confirmation.warnings:
-                if warning.faults:
-                    add_finding(verdict.warnings, evolve(warning, scenario=name))
-        indexes = []
-        for finding in findings:
-            located = evolve(
-                finding, scenario=name, run=verdict.runs, replay=finding.replay or replay
-            )
-            located = evolve(located, reference=finding.reference or reference.record)
-            indexes.append(add_finding(verdict.findings, located))
-        if any(finding.faults for finding in findings):
-            verdict.broken += 1
-        index = min(indexes, default=None)
-        happened = faults if record.happened else ()
-        verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
-
-    def _scenario_baseline(self, test: OperatorTest) -> Baseline:
-        """Make a scenario's fault-free runs; in real time, build on what the others have shown."""
-        if not test.operator.real_time:
-            return Baseline(test, self._jobs)
-        verdict = self._verdict
-        has_race = any(each.invariant == "race" for each in (*verdict.findings, *verdict.warnings))
-        is_first = all(each.invariant != "final-state" for each in verdict.findings)
-        doubles = has_race or is_first
-        return Baseline(test, self._jobs, varying=verdict.mask.learned, doubles=doubles)
-
-    def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
-        """Check for a path dependence that may be intended, and which a fault has shown again."""
-        warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
-        located = evolve(finding, scenario=scenario)
-        return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None
-
-    def _update_coverage(self, total: int) -> None:
+    def _update_coverage(self) -> None:
         """Bring the verdict's coverage up to date, as the search may be interrupted at any time."""
         verdict = self._verdict
+        total = len(self._scenarios)
         limits = self._limits
         injections = self._injections
         kinds = ", ".join(f"{kind} {count}" for kind, count in self._passed.items())
@@ -463,7 +361,7 @@ class _Campaign:
             *self._notes,
             f"scenarios: {self._passed.total()} of {total} ({kinds or 'none'})",
             *(
-                f"skipped, as {reason} them: {_abbreviate(names)}"
+                f"skipped, as {reason} them: {abbreviate(names, ', ')}"
                 for reason, names in self._skipped.items()
             ),
         ]
@@ -495,8 +393,3 @@ def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
         return True
     end_step = point.step if point.fault == "time-travel" else point.step + point.span
     return end_step >= last
-
-
-def _abbreviate(names: Sequence[str]) -> str:
-    more = len(names) - _NAMES_MAX
-    return ", ".join(names[:_NAMES_MAX]) + (f" and {more} more" if more > 0 else "")

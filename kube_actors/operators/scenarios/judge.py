@@ -1,0 +1,105 @@
+"""Judges the runs of generated scenarios: confirms a new violation, and files it by its cause."""
+
+from attrs import evolve
+
+from kube_actors.operators.baseline import Baseline
+from kube_actors.operators.checkpoints import SEED
+from kube_actors.operators.confirmation import Attempt, Plan
+from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.grouping import add_finding, index_of_cause
+from kube_actors.operators.paths import ORACLE
+from kube_actors.operators.record import Record
+from kube_actors.operators.scenarios.generation import OWN
+from kube_actors.operators.scenarios.novelty import Injection
+from kube_actors.operators.scenarios.probe import Probe, failures
+from kube_actors.operators.search import confirm
+from kube_actors.operators.verdict import Diagnosis, RunResult
+
+
+class Judge:
+    """Adds runs to the verdict of ``own``, the baseline of the user's scenario.
+
+    ``references`` has each scenario's test, and the fault-free run to compare its other runs with.
+    """
+
+    def __init__(self, own: Baseline) -> None:
+        self._own = own
+        self._verdict = own.verdict
+        self._baselines = {OWN: own}
+        self.references: dict[str, Attempt] = {}
+
+    def add_probe(self, probe: Probe) -> None:
+        """Add the finding and the warning of a scenario's fault-free runs."""
+        verdict, name = self._verdict, probe.scenario.name
+        if probe.finding:
+            reference = probe.finding.reference or verdict.fault_free
+            add_finding(verdict.findings, evolve(probe.finding, scenario=name, reference=reference))
+        if probe.warning:
+            add_finding(verdict.warnings, evolve(probe.warning, scenario=name))
+
+    def add_run(self, injection: Injection, record: Record) -> None:
+        """Add a run with a fault, after confirming any new violation."""
+        verdict = self._verdict
+        faults = (injection.point,)
+        name = injection.scenario
+        replay = f"--inject {injection.point}"
+        verdict.runs += 1
+        if not record.happened:
+            verdict.missed += 1
+        verdict.lasted_s += record.lasted_s
+        findings = self._findings(name, Plan(SEED, faults, replay), record)
+        indexes = []
+        for finding in findings:
+            located = evolve(
+                finding, scenario=name, run=verdict.runs, replay=finding.replay or replay
+            )
+            located = evolve(
+                located, reference=finding.reference or self.references[name].fault_free
+            )
+            indexes.append(add_finding(verdict.findings, located))
+        if any(finding.faults for finding in findings):
+            verdict.broken += 1
+        index = min(indexes, default=None)
+        happened = faults if record.happened else ()
+        verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
+
+    def _findings(self, name: str, plan: Plan, record: Record) -> list[Diagnosis]:
+        """Return the violations of a scenario's run that are known already, or are confirmed."""
+        reference, known = self.references[name], self._verdict.findings
+        findings = list(reference.findings(record, plan.faults))
+        new = {finding.invariant for finding in findings if index_of_cause(known, finding) is None}
+        baseline = self._baselines.get(name)
+        if not new or (new == {"final-state"} and baseline and baseline.ends_as_long_run(record)):
+            return [finding for finding in findings if finding.invariant not in new]
+        if new == {"no-loss"} and len(findings) == 1 and reference.test.operator.real_time:
+            # It does not depend on the mask, which would take many slow runs to learn.
+            confirmed = reference.confirm(plan, record, ()).confirmed
+            return [finding for finding in confirmed if finding.invariant in new]
+        baseline = baseline.reused() if baseline else self._scenario_baseline(reference.test)
+        if baseline.usable:
+            self._baselines[name] = baseline
+        result = confirm(baseline, plan.faults[0])
+        if not failures(result.fault_free):
+            self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
+        findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
+        self._verdict.slow += result.slow
+        for warning in result.warnings:
+            if warning.faults:
+                add_finding(self._verdict.warnings, evolve(warning, scenario=name))
+        return findings
+
+    def _scenario_baseline(self, test: OperatorTest) -> Baseline:
+        """Make a scenario's fault-free runs; in real time, build on what the others have shown."""
+        if not test.operator.real_time:
+            return Baseline(test, self._own.jobs)
+        verdict = self._verdict
+        has_race = any(each.invariant == "race" for each in (*verdict.findings, *verdict.warnings))
+        is_first = all(each.invariant != "final-state" for each in verdict.findings)
+        doubles = has_race or is_first
+        return Baseline(test, self._own.jobs, varying=verdict.mask.learned, doubles=doubles)
+
+    def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
+        """Check for a path dependence that may be intended, and which a fault has shown again."""
+        warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
+        located = evolve(finding, scenario=scenario)
+        return finding.invariant == ORACLE and index_of_cause(warnings, located) is not None
