@@ -15,7 +15,7 @@ from kube_actors.faults import Traced
 from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.logs import LoggedError, logged_errors
-from kube_actors.operators.record import SAFETY, Record, Remark, is_write
+from kube_actors.operators.record import SAFETY, Record, Remark, is_successful_write, is_write
 
 _SITUATIONS = {
     "crash-before": "a restart",
@@ -198,7 +198,7 @@ def _interrupted(record: Record, point: InjectionPoint) -> str:
         for _, step, event in record.moments:
             if isinstance(event, Remark) and event.who == "fault":
                 return last_write if step == last_step else ""
-            if isinstance(event, Traced) and is_write(event) and event.code < 300:
+            if isinstance(event, Traced) and is_successful_write(event):
                 last_write = f"{event.verb} {event.resource}"
                 last_step = step
     return ""

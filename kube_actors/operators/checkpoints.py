@@ -22,7 +22,7 @@ from kube_actors.host import is_skipping, skipped_time
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
-from kube_actors.operators.record import NOISE, Record, Remark, State, Timing
+from kube_actors.operators.record import NOISE, Record, State, Timing
 from kube_actors.operators.run import OperatorRun, Variant, run_once
 from kube_actors.operators.runners import NO_NAMESPACES, Command, ForkableLoop, Program
 
@@ -156,8 +156,7 @@ class _CommandRun(OperatorRun):
 
 def _lacked_namespaces(record: Record) -> bool:
     """Check whether the machine denied a run's command its own namespaces."""
-    remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
-    return any(remark.text.startswith(NO_NAMESPACES) for remark in remarks)
+    return any(remark.text.startswith(NO_NAMESPACES) for remark in record.remarks)
 
 
 def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:

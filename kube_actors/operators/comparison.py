@@ -16,7 +16,6 @@ from attrs import Factory, evolve, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
-from kube_actors.faults import Traced
 from kube_actors.operators.fields import COUNT, Difference, Fields, differing, field_rank, fields_of
 from kube_actors.operators.histories import Histories, find_histories
 from kube_actors.operators.names import Names
@@ -27,6 +26,7 @@ from kube_actors.operators.record import (
     Key,
     Record,
     State,
+    is_successful_write,
     is_write,
     key_of,
     mask_volatile,
@@ -452,14 +452,11 @@ def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = Fa
         if isinstance(event, Change) and event.after is None and step <= steps
     )
     deletions = Counter(change.key for change in record.changes if change.after is None)
-    delete_requests = Counter(key_of(line) for line in record.lines if _is_successful_delete(line))
+    writes = filter(is_successful_write, record.lines)
+    delete_requests = Counter(key_of(line) for line in writes if line.verb == "delete")
     for key, times in (deletions & delete_requests).items():
         if times > allowed[key] and key in fault_free.end:
             if real_time and "generateName" in fault_free.end[key]["metadata"]:
                 continue
             return f"{key} was deleted {times} times, not {allowed[key]}: what it held is lost"
     return ""
-
-
-def _is_successful_delete(line: Traced) -> bool:
-    return is_write(line) and line.verb == "delete" and line.code < 300

@@ -20,8 +20,8 @@ from kube_actors.operators.record import (
     Key,
     LogLine,
     Record,
-    Remark,
     is_custom,
+    is_successful_write,
     is_write,
     key_of,
 )
@@ -57,7 +57,7 @@ def unmet_goals(record: Record, steps: int) -> list[str]:
     lines = [line for line in record.output if line.position <= end]
     if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
         problems.append(_shorten(permanent_failures[-1].text))
-    writes = [at_s for at_s, _, event in record.moments[:end] if _is_successful_write(event)]
+    writes = [at_s for at_s, _, event in record.moments[:end] if is_successful_write(event)]
     lines = without_probes(lines)
     if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
         problems.append(f"its last action was to log {_shorten(error.text)}")
@@ -103,7 +103,7 @@ def forbidden_at_start(record: Record) -> list[str]:
     for _, step, event in record.moments:
         if step in denied and isinstance(event, Traced) and is_write(event) and event.code == 403:
             denied[step].add(event.about)
-    worked = any(step == 1 and _is_successful_write(event) for _, step, event in record.moments)
+    worked = any(step == 1 and is_successful_write(event) for _, step, event in record.moments)
     return sorted(denied[0] - denied[1]) if worked else []
 
 
@@ -129,8 +129,7 @@ def wrote_recently(record: Record, steps: int) -> bool:
 
 def outside_calls(record: Record) -> set[str]:
     """Describe the operator's attempts to reach a pod or another server, which are not real."""
-    notes = (moment.what.text for moment in record.moments if isinstance(moment.what, Remark))
-    dialled = {match[0] for note in notes if (match := _DIALLED.search(note))}
+    dialled = {match[0] for note in record.remarks if (match := _DIALLED.search(note.text))}
     if not dialled and (record.refusals or UNREACHABLE.search(record.log)):
         dialled = {"a connection that fails"}
     return dialled | {line.resource for line in record.lines if line.resource in _INTO_PODS}
@@ -156,10 +155,6 @@ def _bystanders(record: Record) -> set[Key]:
         for key, root in roots.items()
         if not (root in created_after_setup or root in written_roots or is_custom(root))
     }
-
-
-def _is_successful_write(event: object) -> bool:
-    return isinstance(event, Traced) and is_write(event) and event.code < 300
 
 
 def _failing_handlers(obj: Object) -> Iterator[str]:

@@ -14,7 +14,14 @@ from typing import NamedTuple
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.logs import template_of
-from kube_actors.operators.record import NOISE, Change, Key, Record, is_write, key_of
+from kube_actors.operators.record import (
+    NOISE,
+    Change,
+    Key,
+    Record,
+    is_successful_write,
+    key_of,
+)
 
 _MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
     "api-cut-watch": {"watch": (2, 23)},
@@ -78,7 +85,7 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     writes = [
         (step, line)
         for _, step, line in record.moments
-        if isinstance(line, Traced) and is_write(line) and line.code < 300
+        if isinstance(line, Traced) and is_successful_write(line)
     ]
     recreated_after_own_delete = {
         step + 1

@@ -133,6 +133,11 @@ def is_write(line: Traced) -> bool:
     return line.verb in WRITES and bool(line.code) and line.resource not in NOISE
 
 
+def is_successful_write(event: object) -> bool:
+    """Return True for a request that ``is_write``, and that the server accepted."""
+    return isinstance(event, Traced) and is_write(event) and event.code < 300
+
+
 @frozen
 class Change:
     """One change to a stored object; ``before`` is None on creation and ``after`` on deletion."""
@@ -266,6 +271,11 @@ class Record:
         return [moment.what for moment in self.moments if isinstance(moment.what, Change)]
 
     @property
+    def remarks(self) -> list[Remark]:
+        """The events that are neither requests nor changes."""
+        return [moment.what for moment in self.moments if isinstance(moment.what, Remark)]
+
+    @property
     def objects(self) -> State:
         """The objects at the end, and the last version of all others that changed."""
         return {change.key: change.after or change.before or {} for change in self.changes} | dict(
@@ -275,13 +285,12 @@ class Record:
     @property
     def injected(self) -> list[str]:
         """The faults that happened, each with what it hit."""
-        remarks = (moment.what for moment in self.moments if isinstance(moment.what, Remark))
-        return [remark.text for remark in remarks if remark.who == "fault"]
+        return [remark.text for remark in self.remarks if remark.who == "fault"]
 
     @property
     def wrote(self) -> bool:
         """True if a write of the operator succeeded, or a step made it write outside the API."""
-        if any(is_write(line) and line.code < 300 for line in self.lines):
+        if any(map(is_successful_write, self.lines)):
             return True
         return any(
             isinstance(event, Change) and event.key.resource in OUTSIDE_API and event.before is None
@@ -292,10 +301,7 @@ class Record:
     @property
     def exited(self) -> bool:
         """Whether the operator ever ended without being killed."""
-        remarks = (moment.what for moment in self.moments if isinstance(moment.what, Remark))
-        return any(
-            remark.who == "operator" and remark.text.startswith("ends") for remark in remarks
-        )
+        return any(each.who == "operator" and each.text.startswith("ends") for each in self.remarks)
 
     @property
     def digest(self) -> str:

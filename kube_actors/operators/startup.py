@@ -2,7 +2,7 @@
 
 import re
 
-from kube_actors.operators.record import Record, Remark
+from kube_actors.operators.record import Record
 
 _LINES_MAX, _LINE_MAX = 12, 240
 _REMEDIES = (
@@ -49,8 +49,7 @@ def describe_start_failure(record: Record) -> str:
 
 def _remedy(record: Record, cause: str, output: str) -> str:
     """Suggest a fix, from a known error message or else from the last 403 or 404 response."""
-    remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
-    for evidence in (cause, output, "\n".join(remark.text for remark in remarks)):
+    for evidence in (cause, output, "\n".join(remark.text for remark in record.remarks)):
         for pattern, remedy in _REMEDIES:
             if re.search(pattern, evidence):
                 return remedy

@@ -22,6 +22,7 @@ from kube_actors.operators.record import (
     Record,
     Remark,
     Timing,
+    is_successful_write,
     is_write,
     key_of,
 )
@@ -216,7 +217,7 @@ class PendingWork:
                 self._watched.add(event.resource)
             elif event.verb in _READS:
                 self._read_s[event.resource] = at_s
-            if self._lease_ends_s and is_write(event) and event.code < 300:
+            if self._lease_ends_s and is_successful_write(event):
                 self._leading = True
 
     def _add_lease_request(self, at_s: float, line: Traced) -> None:

@@ -314,9 +314,7 @@ class Verdict:
     @property
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
-        remarks = (
-            moment.what for moment in self.fault_free.moments if isinstance(moment.what, Remark)
-        )
+        remarks = self.fault_free.remarks
         slow = f"{_runs(len(self.slow))} recovered only with the longer wait"
         lines = [
             *(self._describe_scenario(self.test) if self.test else ()),

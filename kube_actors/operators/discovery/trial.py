@@ -25,7 +25,7 @@ from kube_actors.operators.discovery.observation import (
     work_in,
 )
 from kube_actors.operators.logs import split_log
-from kube_actors.operators.record import INVARIANTS, Key, Record, Remark
+from kube_actors.operators.record import INVARIANTS, Key, Record
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.steps import Step
 from kube_actors.operators.waiting import START_S
@@ -105,8 +105,7 @@ class Trial(OperatorRun):
 
         await self._await(is_ready, 3 * _IDLE_S, is_over)
         if has_failed():
-            remarks = (event for _, _, event in record.moments if isinstance(event, Remark))
-            end = next(remark.text for remark in remarks if remark.text.startswith("ends"))
+            end = next(remark.text for remark in record.remarks if remark.text.startswith("ends"))
             observer.violate("alive", f"it {end}")
         elif not supervisor.has_reached_api:
             observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")

@@ -3,7 +3,7 @@
 import re
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.operators.record import Record, Remark, mask_volatile
+from kube_actors.operators.record import Record, mask_volatile
 from kube_actors.operators.stand_ins.script import CONVERTER, Script
 
 UNMATCHED = "no stand-in matches "
@@ -15,7 +15,7 @@ _HEADING = (
 
 def skeleton(script: Script, record: Record) -> tuple[str, int]:
     """Return the script's rules and one for each unmatched call as YAML, and how many are new."""
-    notes = (moment.what.text for moment in record.moments if isinstance(moment.what, Remark))
+    notes = (remark.text for remark in record.remarks)
     calls = dict.fromkeys(
         _generalized(note.removeprefix(UNMATCHED)) for note in notes if note.startswith(UNMATCHED)
     )
