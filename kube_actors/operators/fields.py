@@ -63,12 +63,13 @@ class Difference(NamedTuple):
             return f"{self.key}: all of {self.path} is left over ({self.actual})"
         if self.path == COUNT:
             return f"{self.key}: there are {self.actual}, not {self.expected}"
-        return f"{self.key}: {self.path} is {_short(self.actual)}, not {_short(self.expected)}"
+        actual, expected = truncated(repr(self.actual)), truncated(repr(self.expected))
+        return f"{self.key}: {self.path} is {actual}, not {expected}"
 
 
-def _short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= _VALUE_MAX else f"{text[:_VALUE_MAX]}…"
+def truncated(text: str, length: int = _VALUE_MAX) -> str:
+    """Cut a longer text after ``length`` characters, and mark the cut."""
+    return text if len(text) <= length else f"{text[:length]}…"
 
 
 @frozen(repr=False)

@@ -13,7 +13,7 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.faults import Traced
-from kube_actors.operators.fields import fields_of
+from kube_actors.operators.fields import fields_of, truncated
 from kube_actors.operators.logs import last_error
 from kube_actors.operators.record import (
     NOISE,
@@ -220,5 +220,4 @@ def _failing_requests(record: Record, steps: int) -> Iterator[str]:
 
 
 def _shorten(text: object) -> str:
-    line = " ".join(str(text).split())
-    return line if len(line) <= _MESSAGE_MAX else f"{line[:_MESSAGE_MAX]}…"
+    return truncated(" ".join(str(text).split()), _MESSAGE_MAX)

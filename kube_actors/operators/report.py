@@ -49,12 +49,11 @@ def write_report(
     """
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
-    diagnoses = {f"finding-{number}": finding for number, finding in enumerate(verdict.findings, 1)}
-    diagnoses |= {
-        f"warning-{number}": warning for number, warning in enumerate(verdict.warnings, 1)
-    }
-    diagnoses |= {
-        f"accepted-{number}": finding for number, finding in enumerate(verdict.accepted, 1)
+    kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
+    diagnoses = {
+        f"{kind}-{number}": diagnosis
+        for kind, found in kinds.items()
+        for number, diagnosis in enumerate(found, 1)
     }
     for name, diagnosis in {
         "faultless": Diagnosis("", (), verdict.fault_free),

@@ -26,7 +26,6 @@ from kube_actors.operators.injection_points import (
     random_points,
 )
 from kube_actors.operators.plans import PlanQueue, name_of
-from kube_actors.operators.record import Record
 from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 
 _RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
@@ -89,7 +88,7 @@ def search(
     if baseline.usable:
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
-        runs = _Runs(test, baseline, findings_max, progress, accepted_ids)
+        runs = _Runs(baseline, findings_max, progress, accepted_ids)
         if points:
             replay = " ".join(f"{option}inject {point}" for point in points)
             seed = seeds[0] if seeds else 0
@@ -112,7 +111,7 @@ def search(
 def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
     """Repeat a fault that has failed, as ``search`` injects it, with existing fault-free runs."""
     if baseline.usable:
-        runs = _Runs(baseline.test, baseline, sys.maxsize, lambda verdict, planned: None)
+        runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
         runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
     return baseline.verdict
 
@@ -176,13 +175,12 @@ class _Runs:
 
     def __init__(
         self,
-        test: OperatorTest,
         baseline: Baseline,
         findings_max: int,
         progress: Progress,
         accepted: Collection[str] = (),
     ) -> None:
-        self._test = test
+        self._test = baseline.test
         self._baseline = baseline
         self._verdict = baseline.verdict
         self._findings_max = findings_max
@@ -267,7 +265,8 @@ class _Runs:
         verdict.covered.update(happened)
         if plan.replay.endswith(f"seed {plan.seed}"):
             verdict.digests[plan.seed] = record.digest
-        findings = self._findings(record, plan.faults)
+        attempt = Attempt(self._test, verdict.fault_free, verdict.mask)
+        findings = list(attempt.findings(record, plan.faults))
         if any(self._index_of_cause(finding) is None for finding in findings):
             findings = [
                 finding
@@ -285,10 +284,6 @@ class _Runs:
         first = min(indexes, default=None)
         result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
         verdict.results.append(result)
-
-    def _findings(self, record: Record, faults: tuple[InjectionPoint, ...]) -> list[Diagnosis]:
-        attempt = Attempt(self._test, self._verdict.fault_free, self._verdict.mask)
-        return list(attempt.findings(record, faults))
 
     def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
         """Drop a final state that is possible without faults, or is that of direct creation."""

@@ -6,12 +6,12 @@ from typing import Any, NamedTuple
 from kube_actors.campaign import Recording
 from kube_actors.faults import Traced
 from kube_actors.operators.comparison import written
-from kube_actors.operators.fields import differing, fields_of
+from kube_actors.operators.fields import differing, fields_of, truncated
 from kube_actors.operators.logs import readable
 from kube_actors.operators.record import Change, LogLine, Record, Remark, key_of
 
 _KINDS = {"starts": "restart", "is": "crash", "ends:": "crash"}
-_FIELDS_MAX, _VALUE_MAX = 12, 200
+_FIELDS_MAX = 12
 
 
 class Entry(NamedTuple):
@@ -104,4 +104,4 @@ def _summary(change: Change) -> str:
 
 
 def _short(value: Any) -> Any:
-    return f"{value[:_VALUE_MAX]}…" if isinstance(value, str) and len(value) > _VALUE_MAX else value
+    return truncated(value) if isinstance(value, str) else value

@@ -7,12 +7,11 @@ The page is assembled from the files in ``assets``. The recording is embedded as
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kube_actors.campaign.recording import Recording
-from kube_actors.campaign.report.spans import commits, lanes_in_order, spans
+from kube_actors.campaign.recording import FATES, Recording
+from kube_actors.campaign.report.spans import commits, in_time, lanes_in_order, spans
 from kube_actors.campaign.report.templates import render_template
 
 SCRIPTS = ("data.js", "colours.js", "layout.js", "drawing.js", "timeline.js", "table.js", "page.js")
-FATES = ("delivered", "lost", "cut", "duplicate")
 
 
 def render(
@@ -63,7 +62,7 @@ def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any
         "messages": messages,
         "events": [
             [event.step, event.time_s, lanes[event.lane], event.kind, event.text, dict(event.data)]
-            for event in sorted(recording.events, key=lambda event: event.time_s)
+            for event in in_time(recording)
         ],
         "spans": [
             [lanes[span.lane], span.kind, span.begin_s, span.end_s, span.text, span.term]

@@ -112,23 +112,16 @@ def read_deployment(
     notes += [*filled, *unknown_fields]
     if workload is None:
         notes.append("the manifests have no Deployment, so the operator has all permissions")
-        installed = with_namespaces(in_install_order(objects), [namespace])
+        pod = None
         mounted = make_certificates([]).files(certificates) if certificates else {}
-        return Deployment(
-            installed,
-            namespace,
-            files=mounted,
-            notes=notes,
-            host_network=host_network,
-            origin=origin,
-        )
-    pod = _operator_pod(workload, container_name, notes)
-    workload["spec"]["replicas"] = 0
-    pod_templates = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
-    if note := drop_foreign_webhooks(objects, pod, pod_templates):
-        notes.append(note)
-    secrets, mounted = _provide_certificates(rendered, pod, certificates)
-    objects += [*secrets, *_companions(pod, objects)]
+    else:
+        pod = _operator_pod(workload, container_name, notes)
+        workload["spec"]["replicas"] = 0
+        templates = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
+        if note := drop_foreign_webhooks(objects, pod, templates):
+            notes.append(note)
+        secrets, mounted = _provide_certificates(rendered, pod, certificates)
+        objects += [*secrets, *_companions(pod, objects)]
     installed = with_namespaces(in_install_order(objects), [namespace])
     return Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
 

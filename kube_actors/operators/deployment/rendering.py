@@ -87,13 +87,9 @@ def render(
                 warn(f"the hook {obj['kind'].lower()}/{obj['metadata'].get('name')} does not run")
         return in_install_order(list(filter(_is_installed, objects)))
     if folder := _find_folder(source, _KUSTOMIZATIONS):
-        if not shutil.which("kubectl") and shutil.which("kustomize"):
-            return in_install_order(
-                _run_renderer(folder, "kustomize", ["build", str(folder.absolute())])
-            )
-        return in_install_order(
-            _run_renderer(folder, "kubectl", ["kustomize", str(folder.absolute())])
-        )
+        is_standalone = not shutil.which("kubectl") and shutil.which("kustomize")
+        program, verb = ("kustomize", "build") if is_standalone else ("kubectl", "kustomize")
+        return in_install_order(_run_renderer(folder, program, [verb, str(folder.absolute())]))
     return objects_of(source)
 
 

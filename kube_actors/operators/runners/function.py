@@ -12,7 +12,7 @@ from unittest import mock
 
 from kube_actors.campaign import describe_exception
 from kube_actors.operators.runners.network import API_HOST, OperatorNetwork
-from kube_actors.operators.runners.protocol import Output, Stage
+from kube_actors.operators.runners.protocol import Output, Stage, environment_without
 from kube_actors.simulation.guest import GuestLoop
 
 Main = Callable[[], Awaitable[object]]
@@ -71,10 +71,7 @@ class FunctionInstance:
 @contextmanager
 def _as_a_process(env: Mapping[str, str], output: Output) -> Iterator[None]:
     """Give the operator its own environment, standard streams and logging inside the block."""
-    excluded = ("KUBERNETES_", "HTTP_PROXY", "ALL_PROXY")
-    inherited = {
-        name: text for name, text in os.environ.items() if not name.upper().startswith(excluded)
-    }
+    inherited = environment_without(("KUBERNETES_", "HTTP_PROXY", "ALL_PROXY"))
     text = io.TextIOWrapper(output, "utf-8", "replace", write_through=True)
     root = logging.getLogger()
     level = root.level

@@ -63,8 +63,7 @@ class Namespaces:
             self._sockets.callback(os.close, directory)
             self._listener.bind(f"/proc/self/fd/{directory}/control")
             self._listener.listen()
-            stage.ports.dial = self._dial
-            self._sockets.callback(setattr, stage.ports, "dial", None)
+            self._sockets.enter_context(stage.ports.served_by(self._dial))
             yield
 
     def _write_hosts(self) -> None:

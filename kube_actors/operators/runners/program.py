@@ -19,7 +19,12 @@ from kube_actors.host import has_posix_processes
 from kube_actors.operators.runners.command import Command, read_copies
 from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
-from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
+from kube_actors.operators.runners.protocol import (
+    OperatorInstance,
+    Stage,
+    environment_without,
+    given_arguments,
+)
 from kube_actors.simulation import determinism
 from kube_actors.simulation.files import HostView
 from kube_actors.simulation.guest import epoch_of, host_guests
@@ -146,7 +151,8 @@ class Program:
         on_line = self._lines.add if _coverage() else None
         hooks = Hooks(stage.output.write, stage.note, on_line, stage.refused)
         invocation = self._source.with_arguments(stage.args)
-        env = _environment({**stage.env, **self._env})
+        inherited = environment_without(_NOT_INHERITED)
+        env = {**inherited, **_POD_ENV, **stage.env, **self._env, "KUBECONFIG": _KUBECONFIG}
         files = {**_credentials(stage), **stage.files, **self._files}
         return _ProcessInstance(stage, hooks, invocation, env, files, self._epoch_s)
 
@@ -239,15 +245,6 @@ def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
 
 def _coverage() -> Any:
     return sys.modules["coverage"].Coverage.current() if "coverage" in sys.modules else None
-
-
-def _environment(overrides: Mapping[str, str]) -> dict[str, str]:
-    inherited = {
-        name: value
-        for name, value in os.environ.items()
-        if not name.upper().startswith(_NOT_INHERITED)
-    }
-    return {**inherited, **_POD_ENV, **overrides, "KUBECONFIG": _KUBECONFIG}
 
 
 def _credentials(stage: Stage) -> dict[str, bytes]:

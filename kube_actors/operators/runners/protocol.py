@@ -149,6 +149,11 @@ class Stage:
         )
 
 
+def environment_without(prefixes: tuple[str, ...]) -> dict[str, str]:
+    """Return our environment without the names that, in capitals, have one of the prefixes."""
+    return {key: text for key, text in os.environ.items() if not key.upper().startswith(prefixes)}
+
+
 def given_arguments(
     cls: Callable[..., Any], values: dict[str, Any], skip: str = ""
 ) -> dict[str, Any]:

@@ -1,6 +1,5 @@
 """The scenarios that follow from a test's steps, its example and the example's CRD. Pure."""
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
@@ -14,6 +13,7 @@ from kube_actors.operators.definition import InvalidTest, OperatorTest
 from kube_actors.operators.paths import direct_steps
 from kube_actors.operators.record import State
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
+from kube_actors.operators.stand_ins import matches
 from kube_actors.operators.steps import Step
 
 OWN = "steps"
@@ -164,8 +164,7 @@ def select_scenarios(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> 
     """Return the scenarios that match a ``*`` pattern. Raises InvalidTest if one matches none."""
     chosen = set()
     for pattern in patterns:
-        expression = re.compile(".*".join(map(re.escape, pattern.split("*"))))
-        names = {scenario.name for scenario in scenarios if expression.fullmatch(scenario.name)}
+        names = {scenario.name for scenario in scenarios if matches(pattern, scenario.name)}
         if not names:
             hint = suggestion(pattern, (scenario.name for scenario in scenarios))
             raise InvalidTest(f"there is no scenario {pattern!r} in --list-scenarios{hint}")

@@ -4,8 +4,8 @@ A ``Script`` is read from a YAML file, and ``StandIns`` answers from it during o
 recorded beside API requests, and faults can hit them. Only HTTP/1.1 is served.
 """
 
-from kube_actors.operators.stand_ins.script import Script, read_script
+from kube_actors.operators.stand_ins.script import Script, matches, read_script
 from kube_actors.operators.stand_ins.server import StandIns
 from kube_actors.operators.stand_ins.skeleton import skeleton
 
-__all__ = ["Script", "StandIns", "read_script", "skeleton"]
+__all__ = ["Script", "StandIns", "matches", "read_script", "skeleton"]
