@@ -165,6 +165,22 @@ def name_of(obj: Object) -> str:
     return "/".join(filter(None, parts))
 
 
+def short_name(subject: str, subjects: Sequence[str]) -> str:
+    """Leave out the kind ``service``, and a namespace that all ``subjects`` share."""
+    kind, namespace, name = subject.split("/", 2)
+    is_shared = all(other.split("/")[1] == namespace for other in subjects)
+    return "/".join(filter(None, (kind * (kind != "service"), namespace * (not is_shared), name)))
+
+
+def slices_by_service(objects: Objects) -> Objects:
+    """Group the EndpointSlices by the name of their Service."""
+    grouped: dict[str, list[Object]] = {}
+    for found in objects.get("endpointslices", ()):
+        service = _labels(found).get("kubernetes.io/service-name")
+        grouped.setdefault(f"service/{found['metadata']['namespace']}/{service}", []).append(found)
+    return grouped
+
+
 def _labels(obj: Object) -> Mapping[str, str]:
     return obj["metadata"].get("labels") or {}
 
@@ -206,10 +222,9 @@ def _without_selector(
     owners = {pod["metadata"]["uid"]: name for name, w in workloads.items() for pod in w.pods}
     written = {name_of(s) for s in objects.get("services", ()) if not s["spec"].get("selector")}
     found: dict[str, set[str]] = {}
-    for part in objects.get("endpointslices", ()):
-        service = _labels(part).get("kubernetes.io/service-name")
-        name = f"service/{part['metadata']['namespace']}/{service}"
-        for endpoint in (part.get("endpoints") or ()) if name in written else ():
+    slices = slices_by_service(objects)
+    for name in written & slices.keys():
+        for endpoint in (each for part in slices[name] for each in part.get("endpoints") or ()):
             if owner := owners.get(endpoint.get("targetRef", {}).get("uid")):
                 found.setdefault(name, set()).add(owner)
     return {name: tuple(sorted(behind)) for name, behind in sorted(found.items())}

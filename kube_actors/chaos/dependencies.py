@@ -4,6 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.application import short_name
+from kube_actors.chaos.attribution import victims
 from kube_actors.chaos.result import Result
 from kube_actors.chaos.traffic import Traffic
 
@@ -21,17 +23,12 @@ class Dependency(NamedTuple):
     outages: int
 
     def __str__(self) -> str:
-        subject, needs = _short(self.subject, self.needs), _short(self.needs, self.subject)
+        both = self.subject, self.needs
+        subject, needs = (short_name(name, both) for name in both)
         count = f"{self.shared} of {self.outages} outage{'s' * (self.outages != 1)}"
         if self.shared == self.outages:
             return f"{subject} is down whenever {needs} is ({count})"
         return f"{subject} is sometimes down when {needs} is ({count})"
-
-
-def _short(subject: str, other: str) -> str:
-    kind, namespace, name = subject.split("/", 2)
-    parts = (kind * (kind != "service"), namespace * (namespace != other.split("/")[1]), name)
-    return "/".join(filter(None, parts))
 
 
 def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
@@ -59,13 +56,7 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
 
 def _workloads_hit(result: Result) -> set[str]:
     (hit,) = result.hits
-    targets = set(hit.targets)
-    return {
-        name
-        for name in result.pods
-        if name in targets
-        or any({pod.name, pod.node} & targets for pod in result.pods_at((name,), hit.begin_s))
-    }
+    return {name for name in result.pods if name in hit.targets or victims(result, (name,), hit)}
 
 
 def _overlap_s(traffic: Traffic, begin_s: float, end_s: float) -> float:

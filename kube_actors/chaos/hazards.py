@@ -4,21 +4,21 @@ Each hazard becomes a warning row of the verdict. It does not fail the run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final
 
 from kube_actors.api import SIMULATE_PREFIX, Object, containers_of
 from kube_actors.api.storage import LOCAL_PROVISIONER, PROVISIONED_BY, network_disk
 from kube_actors.chaos.application import Application, Objects, Workload, name_of, pods_by_workload
 from kube_actors.chaos.node_balancer import HEALTH_CHECK_S, is_node_local
+from kube_actors.chaos.redundancy import HOSTNAME
+from kube_actors.chaos.remedies import pre_stop_sleep_s
 from kube_actors.chaos.result import Hazard
 from kube_actors.cluster.programs import Refusal
 from kube_actors.node.pods import missing_references, mounted_volumes
 from kube_actors.node.probes import liveness_sees_start, probe_of
 from kube_actors.node.runtimes import ProbeKind, Script
-from kube_actors.node.runtimes.simulated import annotated, sleep_of
+from kube_actors.node.runtimes.simulated import annotated
 
 _Scripted = Callable[[Object, str], bool]
-_HOSTNAME: Final = "kubernetes.io/hostname"
 
 
 def find_hazards(
@@ -90,11 +90,7 @@ def _exclusive_volumes(workload: Workload, objects: Objects) -> Iterator[Hazard]
     affinity = pod["spec"].get("affinity", {}).get("podAffinity", {})
     terms = affinity.get("requiredDuringSchedulingIgnoredDuringExecution", ())
     keys = {*pod["spec"].get("nodeSelector", ()), *(term["topologyKey"] for term in terms)}
-    if (
-        workload.kind != "Deployment"
-        or _HOSTNAME in keys
-        or "nodeName" in workload.template["spec"]
-    ):
+    if workload.kind != "Deployment" or HOSTNAME in keys or "nodeName" in workload.template["spec"]:
         return
     unavailable = spec["strategy"].get("rollingUpdate", {}).get("maxUnavailable", 1)
     if spec["replicas"] > 1:
@@ -146,17 +142,11 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
                 yield Hazard(name, cause, f"{field}: Cluster, or a DaemonSet")
 
 
-def _hook_s(container: Object) -> float:
-    """Return for how long a container's preStop hook is known to sleep."""
-    hook = container.get("lifecycle", {}).get("preStop", {})
-    command = hook.get("exec", {}).get("command", ())
-    return float(hook.get("sleep", {}).get("seconds") or sleep_of(command))
-
-
 def _stop_s(workload: Workload) -> float:
     """Return for how long a pod is known to go on serving after its deletion."""
     spec = workload.pods[0]["spec"]
-    serves_s = max(map(_hook_s, spec["containers"])) + _script_of(workload).stop.delay_s
+    hook_s = max(pre_stop_sleep_s(container) or 0.0 for container in spec["containers"])
+    serves_s = hook_s + _script_of(workload).stop.delay_s
     return float(min(serves_s, spec["terminationGracePeriodSeconds"]))
 
 
@@ -165,7 +155,7 @@ def _short_grace(workload: Workload) -> Iterator[Hazard]:
     spec, stop_s = workload.pods[0]["spec"], _script_of(workload).stop.delay_s
     grace_s = spec["terminationGracePeriodSeconds"]
     for container in spec["containers"]:
-        if (hook_s := _hook_s(container)) and hook_s + stop_s > grace_s:
+        if (hook_s := pre_stop_sleep_s(container)) and hook_s + stop_s > grace_s:
             shutdown = f" and its shutdown {stop_s:g} s" * bool(stop_s)
             cause = (
                 f"the preStop hook of {container['name']} takes {hook_s:g} s{shutdown}, so it is "

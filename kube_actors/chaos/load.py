@@ -17,6 +17,7 @@ from kube_actors.chaos.application import (
     Objects,
     name_of,
     pods_by_workload,
+    slices_by_service,
     state_of,
 )
 from kube_actors.chaos.dialer import REQUEST_S, SCRIPTED, Backend, Dialer, Talk
@@ -133,7 +134,7 @@ class Load:
         )
         ip = spec.get("clusterIP", "")
         target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
-        target.backends = self._endpoints(target, _slices(objects))
+        target.backends = self._endpoints(target, slices_by_service(objects))
         target.endpoints = len({backend.pod for backend in target.backends})
         if is_node_local(spec):
             target.balancer = NodeBalancer(target.backends, self._dialer.is_up)
@@ -201,7 +202,7 @@ class Load:
     def endpoints_changed(self, objects: Objects) -> None:
         """Take over each Service's new endpoints after a lag."""
         self.wake()
-        slices = _slices(objects)
+        slices = slices_by_service(objects)
         reads = (target for target in self._routes.values() if not target.write)
         for target in (*self._targets.values(), *reads):
             if target.balancer:
@@ -375,12 +376,3 @@ def _catch_up(target: _Target, now_s: float) -> None:
         target.backends = target.balancer.backends(now_s)
     while target.updates and target.updates[0][0] <= now_s:
         target.backends = target.updates.popleft()[1]
-
-
-def _slices(objects: Objects) -> Objects:
-    grouped: dict[str, list[Object]] = {}
-    for found in objects.get("endpointslices", ()):
-        metadata = found["metadata"]
-        service = metadata.get("labels", {}).get("kubernetes.io/service-name")
-        grouped.setdefault(f"service/{metadata['namespace']}/{service}", []).append(found)
-    return grouped

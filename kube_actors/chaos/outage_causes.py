@@ -22,16 +22,17 @@ from kube_actors.faults import parse_selectors
 Kind = Literal[
     "outage",
     "strategy",
+    "unmeasured",
     "margin",
     "blocked",
-    "stop",
-    "start",
     "drain",
     "rollout",
-    "errors",
-    "unmeasured",
+    "start",
+    "stop",
     "warning",
+    "errors",
 ]
+"""The kinds of weakness, the most harmful first."""
 _OUTAGE_MIN_S: Final = 1.05
 """A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
 _GRACEFUL: Final = ("rollout-restart", "drain")

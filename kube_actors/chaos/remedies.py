@@ -108,7 +108,7 @@ def pre_stop_sleep_s(container: Object) -> float | None:
     if (hook := container.get("lifecycle", {}).get("preStop")) is None:
         return None
     if "sleep" in hook:
-        return float(hook["sleep"]["seconds"])
+        return float(hook["sleep"].get("seconds") or 0)
     return sleep_of(hook.get("exec", {}).get("command") or ())
 
 

@@ -17,16 +17,9 @@ from kube_actors.campaign.report import (
     Timeline,
     junit,
 )
+from kube_actors.chaos.application import short_name
 from kube_actors.chaos.result import Result
-from kube_actors.chaos.summary import (
-    HEAD,
-    folded,
-    headline,
-    outage_text,
-    outages,
-    short_name,
-    table,
-)
+from kube_actors.chaos.summary import HEAD, folded, headline, outage_text, outages, table
 from kube_actors.chaos.traffic import Traffic, seconds
 from kube_actors.chaos.verdict import Row, patches_of, remarks, summarize_writes, worst_rows
 from kube_actors.faults import Evidence

@@ -24,7 +24,7 @@ from kube_actors.chaos.checks import (
     violated_properties,
 )
 from kube_actors.chaos.diagnosis import why_not_ready
-from kube_actors.chaos.dialer import SCRIPTED, Dialer
+from kube_actors.chaos.dialer import Dialer
 from kube_actors.chaos.events import event_lines
 from kube_actors.chaos.experiments import Experiment, combination
 from kube_actors.chaos.hazards import find_hazards
@@ -206,7 +206,7 @@ class ChaosRun(ClusterRun[Result]):
             container["image"]
             for pod in self._mirror.objects().get("pods", ())
             for container in pod["spec"]["containers"]
-            if self._dialer.kind_of(pod, container["image"]) == SCRIPTED
+            if self._dialer.is_scripted(pod, container["image"])
         }
 
     async def _await_services(self) -> tuple[set[str], set[str]]:

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 import anyio
 
-from kube_actors.chaos.application import Application, Objects
+from kube_actors.chaos.application import Application, Objects, slices_by_service
 from kube_actors.chaos.dialer import SCRIPTED, Dialer
 from kube_actors.chaos.load import Load, Silence
 from kube_actors.chaos.plan import Plan, Probe
@@ -16,7 +16,6 @@ _ENDPOINTS_S: Final = 30.0
 """The time for a program to elect a leader and make it the endpoint, once all pods are ready."""
 _LISTEN_S: Final = 60.0
 _PERIOD_S_MAX: Final = 5.0
-_SERVICE_NAME: Final = "kubernetes.io/service-name"
 
 
 class Subjects(NamedTuple):
@@ -45,12 +44,8 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
             raise ValueError(f"--exclude {text}: --probe or --requests names the same Service")
         excluded.update(app.services.get(name, ()))
     services: list[Subject] = [(probe.service_name, probe) for probe in plan.probes]
-    with_endpoints = {
-        f"service/{metadata['namespace']}/{metadata.get('labels', {}).get(_SERVICE_NAME)}"
-        for metadata in (
-            s["metadata"] for s in objects.get("endpointslices", ()) if s.get("endpoints")
-        )
-    }
+    slices = slices_by_service(objects)
+    with_endpoints = {name for name in slices if any(s.get("endpoints") for s in slices[name])}
     for name, spec in sorted(app.specs.items()):
         is_builtin = name == "service/default/kubernetes" or name.startswith("service/kube-system/")
         if name in probed | excluded or (is_builtin and name not in app.services):

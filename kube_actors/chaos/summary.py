@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from kube_actors.chaos.application import short_name
 from kube_actors.chaos.result import Result
 from kube_actors.chaos.traffic import seconds
 from kube_actors.chaos.verdict import Row, twins
@@ -11,13 +12,6 @@ from kube_actors.chaos.verdict import Row, twins
 HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
 _FOLD_MIN: Final = 3
 _COUNTS: Final = re.compile(r"^[\d,]+ of [\d,]+ requests|, over [\d.]+ s")
-
-
-def short_name(subject: str, subjects: Sequence[str]) -> str:
-    """Leave out the kind ``service``, and a namespace that all ``subjects`` share."""
-    kind, namespace, name = subject.split("/", 2)
-    is_shared = all(other.split("/")[1] == namespace for other in subjects)
-    return "/".join(filter(None, (kind * (kind != "service"), namespace * (not is_shared), name)))
 
 
 def outage_text(result: Result, subject: str) -> str:

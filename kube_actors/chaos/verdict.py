@@ -1,31 +1,21 @@
 """A campaign's verdict: each Service's worst weaknesses, and whether the remedies help. Pure."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.chaos.dependencies import find_dependencies
 from kube_actors.chaos.diagnosis import Weakness, diagnose
+from kube_actors.chaos.outage_causes import Kind
 from kube_actors.chaos.remedies import Remedy
 from kube_actors.chaos.result import Result
 from kube_actors.chaos.traffic import WAITED, seconds
 from kube_actors.checkers import WriteAudit
 
 _OUTAGES: Final = ("outage", "strategy")
-_KINDS: Final = (
-    *_OUTAGES,
-    "unmeasured",
-    "margin",
-    "blocked",
-    "drain",
-    "rollout",
-    "start",
-    "stop",
-    "warning",
-    "errors",
-)
+_KINDS: Final = get_args(Kind)
 
 
 @frozen
