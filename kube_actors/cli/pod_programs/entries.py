@@ -7,8 +7,7 @@ import signal
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
-from kube_actors.cli.pod_programs.dockerfile import Stage
-from kube_actors.node.images import Catalogue, split_name
+from kube_actors.node.images import Catalogue, Stage, split_name
 
 _SYSTEM_DIRECTORIES: Final = re.compile(r"/|/etc|/lib|/var|/usr(/local)?(/s?bin|/lib)?|/s?bin")
 _OF_THE_IMAGE: Final = ("PATH", "VIRTUAL_ENV")

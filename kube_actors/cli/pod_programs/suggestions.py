@@ -11,10 +11,9 @@ from typing import Any, Final
 
 import yaml
 
-from kube_actors.cli.pod_programs.dockerfile import Stage, read_dockerfile
 from kube_actors.cli.pod_programs.entries import derive_entry
 from kube_actors.cli.pod_programs.usage import Usage
-from kube_actors.node.images import split_name
+from kube_actors.node.images import Stage, read_dockerfile, split_name
 from kube_actors.node.images.stock import SERVERS
 from kube_actors.serialization import InputError, read_text
 

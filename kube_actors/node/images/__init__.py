@@ -28,6 +28,7 @@ from kube_actors.node.images.platforms import ARCHITECTURE
 from kube_actors.node.images.python_image import PythonImage
 
 if TYPE_CHECKING:
+    from kube_actors.node.images.dockerfile import Stage, read_dockerfile
     from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.layers import BadImage
     from kube_actors.node.images.manifests import load
@@ -47,6 +48,7 @@ __all__ = [
     "PYTHON",
     "PythonImage",
     "SCRIPTED_IMAGE",
+    "Stage",
     "StoredImage",
     "load",
     "logins_for",
@@ -54,6 +56,7 @@ __all__ = [
     "parse_images",
     "pull",
     "python_paths",
+    "read_dockerfile",
     "resolve_user",
     "script_directories",
     "site_directories",

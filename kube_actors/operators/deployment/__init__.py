@@ -6,11 +6,7 @@ routes its admission and conversion webhooks to it. Images, init containers and 
 run.
 """
 
-from kube_actors.operators.deployment.arguments import (
-    expand_variables,
-    program_arguments,
-    split_command,
-)
+from kube_actors.operators.deployment.arguments import program_arguments, split_command
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
 from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.deployment.rendering import (
@@ -24,7 +20,6 @@ __all__ = [
     "Deployment",
     "Pod",
     "defined_kinds",
-    "expand_variables",
     "find_chart",
     "is_rendered",
     "program_arguments",

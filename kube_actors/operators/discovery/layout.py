@@ -5,14 +5,14 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
 
-from kube_actors.operators.discovery.dockerfile import Image
+from kube_actors.node.images import Stage
 from kube_actors.operators.discovery.repository import Choice, Repository
 
 
 class Layout:
     """Maps the paths of an image to the repository. ``context`` is its Dockerfile's directory."""
 
-    def __init__(self, repository: Repository, image: Image, context: Path) -> None:
+    def __init__(self, repository: Repository, image: Stage, context: Path) -> None:
         self.repository = repository
         self.image = image
         self.copies: list[tuple[PurePosixPath, Path]] = []
@@ -22,9 +22,13 @@ class Layout:
             for path in repository.files
         )
         bases = (context, Path()) if has_source else (Path(), context)
-        inside = (f"{image.workdir}/file", "/tmp/file", *(target for _, target in image.copies))
+        inside = (
+            f"{image.working_dir}/file",
+            "/tmp/file",
+            *(target for _, target in image.origins),
+        )
         directories = {parent for path in inside for parent in PurePosixPath(path).parents}
-        for source, target in reversed(image.copies):
+        for source, target in reversed(image.origins):
             paths = (Path(os.path.normpath(base / source.lstrip("/"))) for base in bases)
             local = next(
                 (path for path in paths if os.path.exists(path) and ".." not in path.parts), None
@@ -36,7 +40,7 @@ class Layout:
 
     def copied(self, name: str) -> Path | None:
         """Return the file or directory that the Dockerfile copies to a path."""
-        path = PurePosixPath(self.image.workdir, name)
+        path = PurePosixPath(self.image.working_dir, name)
         for target, source in self.copies:
             if not path.is_relative_to(target):
                 continue

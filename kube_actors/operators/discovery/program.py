@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
 from kube_actors.api import Object
+from kube_actors.node.images import Stage, read_dockerfile
 from kube_actors.operators.deployment import Deployment, program_arguments, split_command
 from kube_actors.operators.discovery import python
-from kube_actors.operators.discovery.dockerfile import Image, parse_dockerfile
 from kube_actors.operators.discovery.go import find_go_programs
 from kube_actors.operators.discovery.languages import find_other_programs
 from kube_actors.operators.discovery.layout import Layout, copy_options
@@ -201,9 +201,9 @@ def _layouts(repository: Repository, container: Object, env: Mapping[str, str]) 
         )
 
     paths = sorted(repository.named(r"(.*\.)?(Docker|Container)file([.-].*)?"), key=rank)
-    images = [(parse_dockerfile(repository.text(path)), path.parent) for path in paths]
-    for image, context in [*images, (Image(), Path())]:
-        image.workdir = container.get("workingDir") or image.workdir
+    images = [(read_dockerfile(repository.text(path)) or Stage(), path.parent) for path in paths]
+    for image, context in [*images, (Stage(), Path())]:
+        image.working_dir = container.get("workingDir") or image.working_dir or "/"
         if "PYTHONPATH" in env:
             image.env["PYTHONPATH"] = env["PYTHONPATH"]
         yield Layout(repository, image, context)
@@ -217,7 +217,7 @@ def _command(
     if command := container.get("command"):
         words = [*command, *(container.get("args") or ())]
     else:
-        words = [*image.entrypoint, *(container.get("args") or image.cmd)]
+        words = [*image.entrypoint, *(container.get("args") or image.command)]
     env = {**image.env, **env}
     program, arguments = split_command(words, env)
     if program and program[0].startswith("-") and program[0] != "-m":

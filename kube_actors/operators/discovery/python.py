@@ -87,7 +87,9 @@ def python_options(
     ]
     yield Choice("python", shlex.join([program[0], *words, *arguments]), reason)
     if workdir.parts:
-        yield Choice("workdir", workdir.as_posix(), f"the image starts in {layout.image.workdir}")
+        yield Choice(
+            "workdir", workdir.as_posix(), f"the image starts in {layout.image.working_dir}"
+        )
     modules = [word for flag, word in pairwise(program) if flag == "-m"]
     roots = [layout.module_root(module) for module in modules if module != "kopf"]
     roots += [_import_root(path) for path in files if _import_root(path) != path.parent]

@@ -5,10 +5,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kube_actors.cli.pod_programs.dockerfile import Stage, read_dockerfile
 from kube_actors.cli.pod_programs.suggestions import Suggester
 from kube_actors.cli.pod_programs.usage import Usage
-from kube_actors.node.images import parse_images
+from kube_actors.node.images import Stage, parse_images, read_dockerfile
 from kube_actors.serialization import Malformed
 
 
@@ -16,6 +15,7 @@ from kube_actors.serialization import Malformed
     ("text", "expected"),
     [
         ("# nothing\nCMD a", None),
+        ("FROM a\nENV A='$B'", Stage("a", env={"A": "$B"})),
         ("from a\ncmd b \\\n  # why\n\n  c\\", Stage("a", command=["/bin/sh", "-c", "b   c"])),
         ('# escape=`\nFROM a\nCMD ["b", `\n "c\\\\"]', Stage("a", command=["b", "c\\"])),
         (
@@ -34,6 +34,7 @@ from kube_actors.serialization import Malformed
                 env={"A": '"'},
                 ports={80},
                 copies=[("a b", "/c"), ("d", "/g/"), ("e", "/g/")],
+                origins=[("a b", "/c"), ("d", "/g/"), ("e", "/g/")],
                 built=["/y"],
                 has_steps=True,
             ),

@@ -16,6 +16,7 @@ from typing import Final
 from attrs import Factory, define
 
 _VARIABLE: Final = re.compile(r"(?<!\\)\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
+_QUOTED: Final = re.compile(r"""("[^"]*")|'[^']*'""")
 _HERE_DOCUMENT: Final = re.compile(r"""(?<!<)<<-?["']?([A-Za-z_]\w*)""")
 _ESCAPE: Final = re.compile(r"(?:#\s*\w+\s*=.*\n)*?#\s*escape\s*=\s*([`\\])", re.IGNORECASE)
 
@@ -28,6 +29,7 @@ class Stage:
         base: The image that it starts from.
         copies: The source in the build context and the absolute target of each copied path. A
             target that ends with a slash is a directory.
+        origins: The same as ``copies``, but also with the paths that come through other stages.
         built: The absolute targets of what is copied from other stages.
         has_steps: Whether it has RUN instructions.
     """
@@ -41,6 +43,7 @@ class Stage:
     stop_signal: str = ""
     ports: set[int] = Factory(set)
     copies: list[tuple[str, str]] = Factory(list)
+    origins: list[tuple[str, str]] = Factory(list)
     built: list[str] = Factory(list)
     has_steps: bool = False
 
@@ -65,11 +68,13 @@ def read_dockerfile(text: str) -> Stage | None:
             stage.entrypoint = _command(rest)
             stage.command = stage.command if has_own_command else []
         elif stage is not None:
-            _apply(stage, name, rest, variables)
+            _apply(stage, name, rest, variables, stages)
     return stage
 
 
-def _apply(stage: Stage, name: str, rest: str, variables: Mapping[str, str]) -> None:
+def _apply(
+    stage: Stage, name: str, rest: str, variables: Mapping[str, str], stages: Mapping[str, Stage]
+) -> None:
     stage.has_steps |= name == "RUN"
     if name == "RUN" or not (words := _words(rest, variables)):
         return
@@ -89,20 +94,36 @@ def _apply(stage: Stage, name: str, rest: str, variables: Mapping[str, str]) -> 
         case "COPY" | "ADD":
             listed = _json_list(re.sub(r"^(--\S+\s+)*", "", rest))
             paths = [_expand(each, variables) for each in listed or ()] or _without_flags(words)
-            _copy(stage, paths, is_built=any(word.startswith("--from=") for word in words))
+            others = [w.removeprefix("--from=").lower() for w in words if w.startswith("--from=")]
+            _copy(stage, paths, stages.get(others[0], Stage()) if others else None)
 
 
-def _copy(stage: Stage, paths: list[str], *, is_built: bool) -> None:
+def _copy(stage: Stage, paths: list[str], earlier: Stage | None) -> None:
     if len(paths) < 2:
         return
     *sources, target = paths
     is_directory = posixpath.basename(target) in ("", ".") or len(sources) > 1
     target = _absolute(stage, target).rstrip("/") + "/" * is_directory
-    if is_built:
+    if earlier:
         stage.built.append(target)
+        sources = _origins(earlier, sources)
     else:
         local = (each for each in sources if "://" not in each and not each.startswith("<<"))
-        stage.copies += [(posixpath.normpath(f"./{each}"), target) for each in local]
+        sources = [posixpath.normpath(f"./{each}") for each in local]
+        stage.copies += [(source, target) for source in sources]
+    stage.origins += [(source, target) for source in sources]
+
+
+def _origins(stage: Stage, paths: list[str]) -> list[str]:
+    """Return where in the context the paths of an earlier stage may come from, but for builds."""
+    return [
+        posixpath.join(source, relative)
+        for path in paths
+        if not re.search(r"venv|node_modules|/(bin|target)\b", path)
+        for source, target in stage.origins
+        if not (relative := posixpath.relpath(posixpath.join("/", path), target)).startswith("..")
+        and (relative != "." or not posixpath.splitext(source)[1])
+    ]
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
@@ -135,11 +156,13 @@ def _json_list(text: str) -> list[str] | None:
 
 
 def _words(text: str, variables: Mapping[str, str]) -> list[str]:
+    # Nothing is expanded in single quotes, so a dollar sign there is hidden meanwhile.
+    text = _QUOTED.sub(lambda found: found[1] or found[0].replace("$", "\0"), text)
     try:
         words = shlex.split(text)
     except ValueError:
         words = text.split()
-    return [_expand(word, variables) for word in words]
+    return [_expand(word, variables).replace("\0", "$") for word in words]
 
 
 def _without_flags(words: list[str]) -> list[str]:
