@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.interrupts import sigterm_as_interrupt
 from kube_actors.cli.output import all_to_stderr, echo, echo_json
 from kube_actors.cli.parameters import JOBS, SEED, Duration
@@ -186,10 +187,8 @@ def _choose_seeds(
 def _parse_range(text: str, bare_is_count: bool) -> range:
     from kube_actors.campaign import parse_seeds
 
-    try:
+    with as_usage_error(ValueError, prefix="--seeds: "):
         seeds = parse_seeds(text)
-    except ValueError as error:
-        raise click.UsageError(f"--seeds: {error}") from None
     if ".." in text:
         return seeds
     number = seeds[0]

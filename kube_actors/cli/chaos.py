@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.parameters import InputPath, Number
 from kube_actors.cli.sections import SectionedGroup
@@ -261,15 +262,13 @@ def _read(file: Path) -> list[Any]:
     from kube_actors.serialization import InputError, read_documents
 
     rules: list[Any] = []
-    try:
+    with as_usage_error(InputError):
         for document in read_documents(file):
             is_list = isinstance(document.value, list)
             document.convert(
                 partial(REQUESTS.read, tuple[FaultRule, ...] if is_list else FaultRule)
             )
             rules += document.value if is_list else [document.value]
-    except InputError as error:
-        raise click.UsageError(str(error)) from None
     if not rules:
         raise click.UsageError(f"{file} has no rules")
     if len(json.dumps({"add": rules})) > REQUEST_BYTES_MAX:

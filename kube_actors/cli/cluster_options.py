@@ -9,22 +9,21 @@ import anyio
 import click
 from click.core import ParameterSource
 
-from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
+from kube_actors.cli.errors import as_failure, as_usage_error, server_errors
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.image_notices import reporting_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
-from kube_actors.cli.output import echo, first_error
+from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import parse_assignments
 from kube_actors.cli.protocol import protocol_of
 from kube_actors.client import read_manifest
 from kube_actors.cluster import (
     NODES_MAX,
     Cluster,
-    InvalidConfig,
     NodeSpec,
     NotReady,
     Timings,
@@ -135,10 +134,8 @@ class ClusterOptions:
     async def apply_manifests(self, cluster: Cluster, report: Callable[[str], None]) -> None:
         """Apply the files of ``-f``, and report each object."""
         for manifest in self._manifests:
-            try:
+            with as_failure(StatusError, UnknownKind):
                 applied = await cluster.client.apply(manifest)
-            except (StatusError, UnknownKind) as error:
-                raise click.ClickException(str(error)) from None
             for obj in applied:
                 report(f"applied {obj['kind'].lower()}/{obj['metadata']['name']}")
 
@@ -150,21 +147,9 @@ def _say(line: str) -> None:
 
 def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> None:
     """Run ``main`` in a new event loop. A cluster's failure becomes a one-line command error."""
-    try:
-        with short_collections():
-            anyio.run(main, backend=backend)
-    except* InvalidConfig as refused:
-        raise click.UsageError(first_error(refused)) from None
-    except* click.ClickException as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* (NotReady, StatusError, Escalated) as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* MemoryError:
-        raise click.ClickException("the process ran out of memory") from None
-    except* OSError as failed:
-        raise click.ClickException(
-            f"{first_error(failed)} (choose another --listen or --data-dir)"
-        ) from None
+    hint = "choose another --listen or --data-dir"
+    with server_errors(NotReady, StatusError, hint=hint), short_collections():
+        anyio.run(main, backend=backend)
 
 
 def _switches(lists: Sequence[str]) -> list[str]:
@@ -174,10 +159,8 @@ def _switches(lists: Sequence[str]) -> list[str]:
 
 
 def _read_file(path: Path) -> dict[str, Any]:
-    try:
+    with as_usage_error(InputError):
         options = read_cluster_file(path)
-    except InputError as error:
-        raise click.UsageError(str(error)) from None
     if "admission_plugins" in options:
         options["enable_admission_plugins"] = options.pop("admission_plugins")
     return options

@@ -5,17 +5,16 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 import anyio
-import click
 from anyio.abc import SocketAttribute
 
-from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.actor.tcp import listen_tcp
 from kube_actors.apiserver.http import serve
+from kube_actors.cli.errors import server_errors
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
-from kube_actors.cli.output import echo, first_error
+from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal
-from kube_actors.cluster import DataDirectoryError, InvalidConfig
+from kube_actors.cluster import DataDirectoryError
 from kube_actors.cluster.dashboard import DashboardApp
 from kube_actors.cluster.processes import PkiError
 
@@ -36,23 +35,10 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
             await run()
         echo("stopped")
 
-    try:
-        with short_collections():
-            # The TCP network needs ``add_reader``, which Windows' default loop lacks.
-            options = {"loop_factory": asyncio.SelectorEventLoop} if backend == "asyncio" else {}
-            anyio.run(main, backend=backend, backend_options=options)
-    except* InvalidConfig as refused:
-        raise click.UsageError(first_error(refused)) from None
-    except* click.ClickException as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* (PkiError, DataDirectoryError) as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* Escalated as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* MemoryError:
-        raise click.ClickException("the process ran out of memory") from None
-    except* OSError as failed:
-        raise click.ClickException(f"{first_error(failed)} ({hint})") from None
+    # The TCP network needs ``add_reader``, which Windows' default loop lacks.
+    options = {"loop_factory": asyncio.SelectorEventLoop} if backend == "asyncio" else {}
+    with server_errors(PkiError, DataDirectoryError, hint=hint), short_collections():
+        anyio.run(main, backend=backend, backend_options=options)
 
 
 async def wait_with_notices(

@@ -3,8 +3,7 @@
 from functools import partial
 from pathlib import Path
 
-import click
-
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.node.images import Image, parse_images
 from kube_actors.serialization import InputError, read_document
 
@@ -16,7 +15,5 @@ def read_images(path: Path | None) -> dict[str, Image]:
     """
     if path is None:
         return {}
-    try:
+    with as_usage_error(InputError):
         return read_document(path).convert(partial(parse_images, base=path.parent))
-    except InputError as error:
-        raise click.UsageError(str(error)) from None

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import click
 
+from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 
 
@@ -19,11 +20,9 @@ def load_images(path: Path, name: str) -> None:
     """Load images from PATH: an OCI layout, a tar of one, or a `docker save` archive."""
     from kube_actors.node.images import BadImage, ImageStore, load
 
-    try:
+    with as_failure(BadImage, prefix=f"{path}: "):
         for each in load(ImageStore(), path, name):
             echo(f"loaded {each}")
-    except BadImage as error:
-        raise click.ClickException(f"{path}: {error}") from None
 
 
 @images.command("list")

@@ -7,6 +7,7 @@ from typing import Any
 import anyio
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.etcd import listen_of, serve_master
 from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_with_notices
 from kube_actors.cli.log_lines import begin_log
@@ -31,7 +32,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
         raise click.UsageError(
             "--etcd-listen: the port is advertised to clients, so it cannot be 0"
         )
-    try:
+    with as_usage_error(InvalidConfig):
         options = MasterOptions(
             name=given["name"],
             join=parse_join(given["join"]),
@@ -49,8 +50,6 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         master = MasterProcess(options)
-    except InvalidConfig as refused:
-        raise click.UsageError(str(refused)) from None
     kubeconfig: Path = given["kubeconfig"] or data_dir / "kubeconfig"
 
     async def run() -> None:

@@ -2,8 +2,7 @@
 
 from typing import Any
 
-import click
-
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.foreground import run_until_signal, wait_with_notices
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
@@ -16,7 +15,7 @@ from kube_actors.cluster.processes import NodeOptions, NodeProcess, PkiDirectory
 def run_node_process(*, backend: str, **given: Any) -> None:
     """Run one node until SIGINT or SIGTERM; its pods end with it."""
     begin_log(given)
-    try:
+    with as_usage_error(InvalidConfig):
         options = NodeOptions(
             name=given["name"],
             join=parse_join(given["join"]),
@@ -33,8 +32,6 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         node = NodeProcess(options)
-    except InvalidConfig as refused:
-        raise click.UsageError(str(refused)) from None
 
     async def run() -> None:
         async with node:

@@ -1,7 +1,7 @@
 """Parsers of shared options: ``--store-quota``, ``--audit-…``, ``--authentication-config``, …"""
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 import click
@@ -11,6 +11,7 @@ from kube_actors.api.manifest import InvalidConfiguration
 from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.audit import AuditConfig, AuditFlags
 from kube_actors.apiserver.oidc import TokenIssuer, load_issuers
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.scheduler import SchedulerConfiguration, load_scheduler
 
 LEAST_BYTES = 1 << 20
@@ -42,14 +43,14 @@ def event_ttl_of(text: str) -> float:
 def issuers_of(options: Mapping[str, Any]) -> tuple[TokenIssuer, ...]:
     """Load the JWT issuers from the ``--authentication-config`` file, if any. Raises UsageError."""
     path = options["authentication_config"]
-    with _usage():
+    with as_usage_error(InvalidConfiguration):
         return load_issuers(path) if path is not None else ()
 
 
 def scheduler_of(options: Mapping[str, Any]) -> SchedulerConfiguration:
     """Read ``--scheduler-config``; raises UsageError."""
     path = options["scheduler_config"]
-    with _usage():
+    with as_usage_error(InvalidConfiguration):
         return load_scheduler(path) if path is not None else SchedulerConfiguration()
 
 
@@ -73,17 +74,9 @@ def audit_of(options: Mapping[str, Any]) -> AuditConfig | None:
         mode=options["audit_log_mode"],
     )
     try:
-        with _usage():
+        with as_usage_error(InvalidConfiguration):
             return flags.open()
     except OSError as failed:
         raise click.ClickException(
             f"{log}: {failed.strerror} (choose another --audit-log-path)"
         ) from None
-
-
-@contextmanager
-def _usage() -> Iterator[None]:
-    try:
-        yield
-    except InvalidConfiguration as refused:
-        raise click.UsageError(str(refused)) from None

@@ -65,11 +65,3 @@ def _write(text: str, err: bool) -> None:
     except UnicodeEncodeError as error:  # The stream has a legacy encoding, such as cp1252.
         encoding = getattr(sys.stderr if err else sys.stdout, "encoding", error.encoding)
         click.echo(text.encode(encoding, "backslashreplace").decode(encoding), nl=False, err=err)
-
-
-def first_error(group: BaseExceptionGroup[Any]) -> str:
-    """Return the message of the first exception in a group, however deeply it is nested."""
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)

@@ -8,6 +8,7 @@ from random import Random
 
 import click
 
+from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cluster import NoFreeBlock, claim_block
 from kube_actors.cluster.processes import PkiDirectory, PkiError
@@ -17,12 +18,10 @@ DAY_S = 86_400.0
 
 def run_init(directory: Path) -> None:
     """Create a cluster's CA and print the next steps."""
-    try:
+    with as_failure(PkiError, NoFreeBlock):
         claim = claim_block(Random(os.urandom(8)).randrange(200))
         claim.close()
         PkiDirectory.create(directory, block=claim.block, now_s=time.time(), entropy=os.urandom)
-    except (PkiError, NoFreeBlock) as refused:
-        raise click.ClickException(str(refused)) from None
     echo(f"made the authority of a new cluster in {directory}: keep its keys secret")
     echo(f"pods and services will have addresses in 127.{claim.block}.0.0/16")
     echo(f"next: kube-actors pki issue {directory} m1 m2 m3")
@@ -44,15 +43,13 @@ def run_issue(
     pki, chance = PkiDirectory(directory), os.urandom
     for name in names:
         now_s, valid_s = time.time(), days * DAY_S
-        try:
+        with as_failure(PkiError, ValueError):
             if etcd:
                 issued = pki.issue_etcd_client(name, now_s=now_s, entropy=chance, valid_s=valid_s)
             else:
                 issued = pki.issue(
                     name, hosts, now_s=now_s, entropy=chance, valid_s=valid_s, node=node
                 )
-        except (PkiError, ValueError) as refused:
-            raise click.ClickException(str(refused)) from None
         echo(
             f"issued {issued.name}.crt and {issued.name}.key, good until {issued.expires:%Y-%m-%d}"
         )
@@ -60,10 +57,8 @@ def run_issue(
 
 def run_show(directory: Path) -> None:
     """List the certificates and when they expire."""
-    try:
+    with as_failure(PkiError):
         found = PkiDirectory(directory).show()
-    except PkiError as refused:
-        raise click.ClickException(str(refused)) from None
     now = datetime.fromtimestamp(time.time(), UTC)
     echo(f"{'NAME':<16} {'EXPIRES':<12} {'DAYS LEFT':<10} HOSTS")
     for each in found:

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import anyio
-import click
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
+from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
 from kube_actors.cluster.drop_in import (
@@ -118,13 +118,11 @@ class _Run:
     async def _execute(self, environment: dict[str, str], network: ClusterNetwork | None) -> None:
         await anyio.lowlevel.checkpoint()
         with ExitStack() as stack:
-            try:
+            with as_failure(OSError, prefix=f"cannot run {self._command[0]!r}: "):
                 if runs_processes():
                     process = self._start_below_init(environment, network, stack)
                 else:
                     process = self._start_directly(environment, stack)
-            except OSError as error:
-                raise click.ClickException(f"cannot run {self._command[0]!r}: {error}") from None
             gc.freeze()
             gc.enable()
             returncode = await run_in_thread(process.wait, abandon_on_cancel=True)

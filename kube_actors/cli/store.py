@@ -6,6 +6,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.host import sync_file
 
@@ -167,10 +168,8 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         answer = _ask(kubeconfig, "rebuild", master=place)
         echo(f"{target}, until now member {answer['member']}, is being rebuilt")
         return
-    try:
+    with as_failure(DiskError, OSError):
         number = prepare_rebuild(Path(target), member)
-    except (DiskError, OSError) as error:
-        raise click.ClickException(str(error)) from None
     whose = f" of member {number}" if number else ""
     echo(
         f"{target}: the log{whose} was put aside; start it, and it gets everything from its peers "
@@ -270,12 +269,10 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     async def run() -> None:
         await restore_directories(saved, place, masters, **options)
 
-    try:
+    with as_failure(DiskError, OSError, ValueError):
         make_private_directory(data_dir)
         record_master_count(data_dir, masters)
         anyio.run(run)
-    except (DiskError, OSError, ValueError) as error:
-        raise click.ClickException(str(error)) from None
     revision = saved.revision + options["bump_revision"]
     whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
     echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")

@@ -4,9 +4,9 @@ from pathlib import Path
 from typing import Any
 
 import anyio
-import click
 
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
+from kube_actors.cli.errors import as_failure
 from kube_actors.cli.etcd import load_etcd, usage_lines
 from kube_actors.cli.foreground import run_until_signal
 from kube_actors.cli.log_lines import begin_log
@@ -43,12 +43,10 @@ def run_store_server(*, backend: str, **options: Any) -> None:
         sweep_scratch()
         if not options["listen"] and data_dir is None:
             make_private_directory(directory)
-        try:
+        with as_failure(CannotListen, NotReady):
             async with server:
                 _greet(server, data_dir, secure=listen.secure)
                 await anyio.sleep_forever()
-        except (CannotListen, NotReady) as error:
-            raise click.ClickException(str(error)) from None
 
     run_until_signal(run, backend=backend, hint="choose another --listen or --data-dir")
 

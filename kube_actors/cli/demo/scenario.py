@@ -13,7 +13,8 @@ from kube_actors.api import StatusError, has_condition
 from kube_actors.cli.demo.pods import PORT, CoroutinePods, ProcessPods
 from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, load
-from kube_actors.cli.output import echo, first_error
+from kube_actors.cli.errors import first_error
+from kube_actors.cli.output import echo
 from kube_actors.cluster import InvalidConfig, NotReady
 from kube_actors.faults import ContainerExit
 from kube_actors.host import runs_processes

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.etcd.extra import load_etcd
 from kube_actors.serialization import InputError, read_secret
 
@@ -23,7 +24,7 @@ def store_engine(options: dict[str, Any]) -> "Engine":
     if not text.startswith(_PREFIX):
         raise click.UsageError(f"--store takes etcd=http://HOST:PORT[,…], not {text!r}")
     etcd = load_etcd()
-    try:
+    with as_usage_error(ValueError, prefix="--store: "):
         made: Engine = etcd.engine(
             text.removeprefix(_PREFIX),
             authority=options["store_cacert"],
@@ -32,8 +33,6 @@ def store_engine(options: dict[str, Any]) -> "Engine":
             user=options["store_user"],
             password=_password_in(options["store_password_file"]),
         )
-    except ValueError as error:
-        raise click.UsageError(f"--store: {error}") from None
     return made
 
 
@@ -41,7 +40,5 @@ def _password_in(path: Path | None) -> str | None:
     """Read a password, which no command line should show; a last line feed is not part of it."""
     if path is None:
         return None
-    try:
+    with as_usage_error(InputError, prefix="--store-password-file: "):
         return read_secret(path)
-    except InputError as error:
-        raise click.UsageError(f"--store-password-file: {error}") from None

@@ -2,13 +2,11 @@
 
 from types import ModuleType
 
-import click
+from kube_actors.cli.errors import as_failure
 
 
 def load_etcd() -> ModuleType:
     """Import ``kube_actors.etcd``; raises ClickException without the extra."""
-    try:
+    with as_failure(ImportError):
         import kube_actors.etcd
-    except ImportError as error:
-        raise click.ClickException(str(error)) from None
     return kube_actors.etcd

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 from anyio.abc import TaskGroup
 
+from kube_actors.cli.errors import as_failure, as_usage_error
 from kube_actors.cli.etcd.extra import load_etcd
 from kube_actors.cluster import Cluster, InvalidConfig, cluster_number
 from kube_actors.cluster.etcd import (
@@ -35,12 +36,10 @@ def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
     """
     if not options["etcd_listen"]:
         return None
-    try:
+    with as_usage_error(InvalidConfig):
         listen = EtcdListen.parse(
             options["etcd_listen"], options["etcd_subjects"], insecure=options["etcd_insecure"]
         )
-    except InvalidConfig as error:
-        raise click.UsageError(str(error)) from None
     load_etcd()
     return listen
 
@@ -63,14 +62,12 @@ async def serve_cluster(
     keys, masters = cluster.keys, cluster.config.masters
     cluster_id = cluster_number(keys.authority)
     async with AsyncExitStack() as stack:
-        try:
+        with as_failure(CannotListen, PkiError):
             tls = issue_certificates(keys, directory, listen.subjects) if listen.secure else None
             served = serve_members(
                 cluster.actor, masters, listen, tls=tls, cluster_id=cluster_id, name="master"
             )
             urls = await stack.enter_async_context(served)
-        except (CannotListen, PkiError) as error:
-            raise click.ClickException(str(error)) from None
         yield usage_lines(urls, directory if listen.secure else None)
 
 
@@ -112,10 +109,8 @@ async def serve_master(tasks: TaskGroup, master: "MasterProcess", listen: EtcdLi
             )
         chain, key = pki.path / f"{name}.crt", pki.path / f"{name}.key"
         tls = client_certificates(chain, key, pki, listen.subjects)
-    try:
+    with as_failure(CannotListen):
         listener, address = await listen.open()
-    except CannotListen as error:
-        raise click.ClickException(str(error)) from None
     places = (master.number, *(one for one in master.master_list.places if one != master.number))
     members = tuple(member_address(place) for place in places)
     tasks.start_soon(serve_endpoint, master.actor, members, listener, address, tls, master.cluster)

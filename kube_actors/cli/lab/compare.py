@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo, echo_report
 
 if TYPE_CHECKING:
@@ -39,18 +40,15 @@ def compare(
     from kube_actors.cli.progress import ProgressBar
 
     _check_files(files)
-    try:
-        with ProgressBar(0, "runs") as bar:
+    with as_usage_error(ValueError), ProgressBar(0, "runs") as bar:
 
-            def show(done: int, total: int) -> None:
-                bar.total = total
-                bar.update(done)
+        def show(done: int, total: int) -> None:
+            bar.total = total
+            bar.update(done)
 
-            chosen, jobs = campaign.seeds if campaign.seeds_given else None, campaign.jobs or 1
-            definition = lab.Experiment.read(experiment, protocols)
-            results = lab.compare(definition, seeds=chosen, jobs=jobs, on_run=show)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from error
+        chosen, jobs = campaign.seeds if campaign.seeds_given else None, campaign.jobs or 1
+        definition = lab.Experiment.read(experiment, protocols)
+        results = lab.compare(definition, seeds=chosen, jobs=jobs, on_run=show)
     is_violated = _print(results)
     try:
         for path, text in ((files["csv"], results.to_csv), (files["json"], results.to_json)):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath, Number
 
@@ -56,7 +57,7 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
     given["faults"] = ",".join(given["faults"])
     if given["schedule"] and given["faults"]:
         raise click.UsageError("--faults generates faults, so it cannot be used with --schedule")
-    try:
+    with as_usage_error(ValueError, OSError):
         size = (given["nodes"], given["clients"], given["duration"])
         workload = maelstrom_workload(given["workload"])
         setup = Setup(
@@ -92,10 +93,6 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
         if report is not None:
             title = f"lab maelstrom {given['workload']}"
             echo(f"Report: {_save_report(report, title, outcome)}")
-    except BrokenPipeError:
-        raise
-    except (ValueError, OSError) as error:
-        raise click.UsageError(str(error)) from error
     raise SystemExit(0 if passed else 1)
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.lab.step import offer_trace
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Number, parse_assignments
@@ -60,7 +61,7 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
 
     given["faults"] = ",".join(filter(None, [given["faults"], *campaign.faults]))
     findings = []
-    try:
+    with as_usage_error(ValueError, OSError):
         protocol, given["mutant"] = with_mutant(protocol, campaign.mutant or "")
         with find_mutant(given["mutant"])() if given["mutant"] else nullcontext():
             summary = _campaign(protocol, campaign, given)
@@ -73,10 +74,6 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
             findings.append(summary.finding.to_finding(protocol, command))
         if campaign.report is not None:
             _save_report(protocol, summary, findings, problem, campaign)
-    except BrokenPipeError:
-        raise
-    except (ValueError, OSError) as error:
-        raise click.UsageError(str(error)) from error
     campaign.finish(
         summary.evidence,
         findings,

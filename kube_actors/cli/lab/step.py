@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.lab.subject import given_options, subject_options
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import parse_assignments
@@ -40,7 +41,7 @@ def step(
     from kube_actors.lab import LabError, Stepper
     from kube_actors.lab.page import StepperServer
 
-    try:
+    with as_usage_error(LabError):
         if trace is not None:
             for name in given_options(given):
                 raise LabError(
@@ -62,8 +63,6 @@ def step(
         if prints:
             raise SystemExit(_print(stepper))
         server = StepperServer(stepper, port)
-    except LabError as error:
-        raise click.UsageError(str(error)) from error
     with server, suppress(KeyboardInterrupt):
         echo(f"stepper: {server.url}", "Press Ctrl-C to stop.")
         server.serve_until_interrupted()

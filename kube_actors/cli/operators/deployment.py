@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.once import once
 from kube_actors.cli.parameters import InputPath, Manifest
@@ -74,7 +75,7 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
                 "need --from"
             )
         return None
-    try:
+    with as_usage_error(ValueError, OSError, StatusError, prefix="--from: "):
         return once(
             read_deployment,
             sources,
@@ -86,5 +87,3 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
             host_network=host_network,
             certificates=certificates,
         )
-    except (ValueError, OSError, StatusError) as error:
-        raise click.UsageError(f"--from: {error}") from None

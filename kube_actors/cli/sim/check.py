@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo_report
 from kube_actors.cli.parameters import Duration, InputPath, Limit
 from kube_actors.host import peak_memory_bytes
@@ -214,10 +215,8 @@ def _specification(
     elif model not in ("register", "cas-register", "key-value"):
         raise click.UsageError(f"--initial is for registers and key-value, not for {model}")
     else:
-        try:
+        with as_usage_error(linearizability.EdnError, prefix="--initial: "):
             first = linearizability.read_value(initial)
-        except linearizability.EdnError as error:
-            raise click.UsageError(f"--initial: {error}") from None
         if first is not None and not isinstance(first, int | float | str | bool):
             raise click.UsageError(f"--initial: {initial} is not a scalar")
     if model == "register":
@@ -241,10 +240,8 @@ def _check_with_workload(
 ) -> "consistency.Anomaly | None":
     from kube_actors.lab import LabError, workloads
 
-    try:
+    with as_usage_error(LabError):
         return workloads.run_checker(workloads.find_workload(source)(workloads.Mix()), history)
-    except LabError as error:
-        raise click.UsageError(str(error)) from error
 
 
 def _budget(timeout_s: float, memory_mib: float) -> Callable[[], bool]:

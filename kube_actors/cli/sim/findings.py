@@ -2,9 +2,8 @@
 
 from pathlib import Path
 
-import click
-
 from kube_actors import selftest
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo
 from kube_actors.faults import Schedule
 
@@ -22,15 +21,13 @@ def run_seed(
     reported as a finding named ``crash``. Raises UsageError if the scenario cannot execute the
     schedule; the message names ``path``, the schedule's file.
     """
-    try:
+    with as_usage_error(selftest.ScheduleError, prefix=f"{path}, "):
         return selftest.failures_as_findings(
             scenario.name,
             seed,
             schedule or Schedule(),
             lambda: scenario.run(seed, schedule=schedule, recording=recording),
         )
-    except selftest.ScheduleError as error:
-        raise click.UsageError(f"{path}, {error}") from None
 
 
 def print_findings(run: "selftest.Run") -> None:

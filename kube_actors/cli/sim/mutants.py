@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from kube_actors import selftest
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.sim.options import FOUND_EXIT
 
@@ -35,10 +36,8 @@ def mutants(names: tuple[str, ...], target: str | None, seeds: int | None, as_js
 
     Exits with 1 if one was not found, or a harmless one was.
     """
-    try:
+    with as_usage_error(selftest.UnknownMutant):
         chosen = selftest.find_mutants(names, target)
-    except selftest.UnknownMutant as error:
-        raise click.UsageError(str(error)) from None
     if seeds is None:
         _list(chosen, as_json=as_json)
         return

@@ -14,6 +14,7 @@ import click
 from click.core import ParameterSource
 
 from kube_actors import selftest
+from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.output import echo
 from kube_actors.cli.protocol import PROTOCOL_HELP
 from kube_actors.faults import Schedule
@@ -91,7 +92,7 @@ def find_variants(
 
     Raises UsageError.
     """
-    try:
+    with as_usage_error(ValueError):
         chosen = list(dict.fromkeys(names)) or (["cluster"] if protocol else [])
         if mutant and not chosen:
             chosen = [selftest.find_mutants([mutant])[0].scenario.name]
@@ -99,8 +100,6 @@ def find_variants(
         found = selftest.generating(
             [selftest.Variant.find(n, faults, mutant, protocol) for n in chosen]
         )
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
     if idle := sorted({*names} - {variant.name for variant in found}):
         raise click.UsageError(f"{idle[0]} generates none of these faults: leave the scenario out")
     return found
