@@ -5,10 +5,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
-from click.core import ParameterSource
 
 from kube_actors.cli.output import echo
-from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share
+from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share, is_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
 
 if TYPE_CHECKING:
@@ -65,11 +64,6 @@ def plan_options(command: Callable[..., None]) -> Callable[..., None]:
     for flags, (text, settings) in reversed(_OPTIONS.items()):
         command = click.option(*flags.split(), help=text, **settings)(command)
     return command
-
-
-def is_given(name: str) -> bool:
-    """Check whether an option is on the command line."""
-    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
 
 
 def plan_words(options: dict[str, Any]) -> list[str]:

@@ -16,13 +16,13 @@ from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.chaos_plan import (
     NeedsRealPods,
     choose_pods,
-    is_given,
     plan_options,
     plan_words,
     read_plan,
     require_simulated,
 )
 from kube_actors.cli.output import echo, echo_report, is_terminal
+from kube_actors.cli.parameters import is_given
 from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:

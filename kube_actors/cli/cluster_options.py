@@ -7,18 +7,18 @@ from typing import Any
 
 import anyio
 import click
-from click.core import ParameterSource
 
 from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.cli.errors import as_failure, as_usage_error, server_errors
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
+from kube_actors.cli.flags import NODE_OPTIONS
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.image_notices import reporting_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
-from kube_actors.cli.parameters import parse_assignments
+from kube_actors.cli.parameters import is_given, parse_assignments
 from kube_actors.cli.protocol import protocol_of
 from kube_actors.client import read_manifest
 from kube_actors.cluster import (
@@ -34,11 +34,6 @@ from kube_actors.cluster import (
 from kube_actors.cluster.drop_in import machine_runtime
 from kube_actors.serialization import InputError
 
-_NODE_OPTIONS = (
-    *("runtime", "isolation", "cri_socket", "eviction_hard", "eviction_soft"),
-    *("eviction_soft_grace_period", "eviction_max_pod_grace_period"),
-)
-
 
 class ClusterOptions:
     """A command's options by name. A flag overrides the cluster file, and that a default.
@@ -48,8 +43,7 @@ class ClusterOptions:
 
     def __init__(self, flags: dict[str, Any]) -> None:
         begin_log(flags)
-        source = click.get_current_context().get_parameter_source
-        typed = {name: flags[name] for name in flags if source(name) is ParameterSource.COMMANDLINE}
+        typed = {name: flags[name] for name in flags if is_given(name)}
         in_file = _read_file(flags["config"]) if flags["config"] else {}
         if "nodes" in typed:
             in_file.pop("node_groups", None)
@@ -104,7 +98,7 @@ class ClusterOptions:
         )
 
     def _nodes(self) -> int | list[NodeSpec]:
-        shared = {name: self[name] for name in _NODE_OPTIONS}
+        shared = {name: self[name] for name in NODE_OPTIONS}
         if self.is_given("node_groups"):
             return expand_groups(self["node_groups"], **shared)
         count: int = self["nodes"]

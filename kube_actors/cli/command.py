@@ -105,9 +105,7 @@ def demo(backend: str, manifest: Path | None) -> None:
 
 @main.command()
 @kubeconfig_option
-@click.option(
-    "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."
-)
+@flags.output
 @click.option("-w", "--watch", is_flag=True, help="Keep refreshing until Ctrl-C.")
 def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
     """Show masters, store members, leader, term, commit and nodes of a running `up`."""

@@ -18,6 +18,9 @@ quick = click.option("--quick", is_flag=True, help="Detect failures in seconds i
 dashboard = click.option(
     "--dashboard", "--page", is_flag=True, help="Serve the dashboard on loopback and print its URL."
 )
+output = click.option(
+    "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."
+)
 backend = click.option(
     "--backend",
     type=click.Choice(["asyncio", "trio"]),
@@ -48,15 +51,14 @@ def log(command: Any) -> Any:
     )(command)
 
 
-def quota(command: Any) -> Any:
-    """Add the option of the store's size limit."""
-    return click.option(
-        "--store-quota",
-        default="2Gi",
-        show_default=True,
-        metavar="SIZE",
-        help="Store size, including history, above which writes are rejected; 0: no limit.",
-    )(command)
+quota = click.option(
+    "--store-quota",
+    default="2Gi",
+    show_default=True,
+    metavar="SIZE",
+    help="Store size, including history, above which writes are rejected; 0: no limit.",
+)
+"""Adds the option of the store's size limit."""
 
 
 etcd_listener = together(
@@ -145,6 +147,13 @@ api = together(
     ),
 )
 """Adds kube-apiserver's audit, authentication and admission flags, and the scheduler's."""
+
+
+NODE_OPTIONS = (
+    *("runtime", "isolation", "cri_socket", "eviction_hard", "eviction_soft"),
+    *("eviction_soft_grace_period", "eviction_max_pod_grace_period"),
+)
+"""The options of ``runtime`` that a node takes as they are."""
 
 
 def runtime(command: Any) -> Any:

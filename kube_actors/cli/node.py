@@ -3,6 +3,7 @@
 from typing import Any
 
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.flags import NODE_OPTIONS
 from kube_actors.cli.foreground import run_until_signal, wait_with_notices
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
@@ -21,13 +22,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             join=parse_join(given["join"]),
             pki=PkiDirectory(given["pki"]),
             data_dir=given["data_dir"],
-            runtime=given["runtime"],
-            cri_socket=given["cri_socket"],
-            isolation=given["isolation"],
-            eviction_hard=given["eviction_hard"],
-            eviction_soft=given["eviction_soft"],
-            eviction_soft_grace_period=given["eviction_soft_grace_period"],
-            eviction_max_pod_grace_period=given["eviction_max_pod_grace_period"],
+            **{name: given[name] for name in NODE_OPTIONS},
             images=read_images(given["images"]),
             timings=Timings.quick() if given["quick"] else Timings(),
         )

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 JOBS = click.IntRange(1)
 NODES = click.IntRange(1, 1_000_000)
@@ -103,6 +104,11 @@ class Number(click.types.FloatParamType):
         if self._whole and not number.is_integer():
             self.fail(f"{value!r} is not a whole number of seconds.", param, ctx)
         return int(number) if self._whole else number
+
+
+def is_given(name: str) -> bool:
+    """Check whether an option of the current command is on the command line."""
+    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
 
 
 def parse_assignments(flag: str, texts: Iterable[str]) -> dict[str, Any]:

@@ -7,6 +7,7 @@ import click
 
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.errors import as_failure
+from kube_actors.cli.flags import DIRECTORY, FILE
 from kube_actors.cli.output import echo
 from kube_actors.host import sync_file
 
@@ -184,7 +185,7 @@ def snapshot() -> None:
 
 @snapshot.command("save")
 @kubeconfig_option
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=FILE)
 def save(kubeconfig: Kubeconfig, file: Path) -> None:
     """Save the store of a running cluster to FILE, atomically and verified."""
     from kube_actors.cli.remote import download
@@ -211,7 +212,7 @@ def save(kubeconfig: Kubeconfig, file: Path) -> None:
 
 
 @snapshot.command("status")
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=FILE)
 def status(file: Path) -> None:
     """Verify FILE and summarize its contents."""
     saved = _read(file)
@@ -224,11 +225,11 @@ def status(file: Path) -> None:
 
 
 @snapshot.command("restore")
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=FILE)
 @click.option(
     "--data-dir",
     required=True,
-    type=click.Path(file_okay=False, path_type=Path),
+    type=DIRECTORY,
     help="The new data directory.",
 )
 @click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")

@@ -7,12 +7,12 @@ import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
 
 if TYPE_CHECKING:
     from kube_actors.lab import Results
 
-_FILE = click.Path(dir_okay=False, path_type=Path)
 _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
 
 
@@ -26,9 +26,9 @@ _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
     metavar="NAME",
     help="Measure this protocol in place of the experiment's; may be repeated.",
 )
-@click.option("--csv", type=_FILE, help="Also write the results to this file as CSV.")
-@click.option("--json", type=_FILE, help="Also write the results to this file as JSON.")
-@click.option("--plot", type=_FILE, help="Draw the results into this SVG, PNG or PDF file.")
+@click.option("--csv", type=FILE, help="Also write the results to this file as CSV.")
+@click.option("--json", type=FILE, help="Also write the results to this file as JSON.")
+@click.option("--plot", type=FILE, help="Draw the results into this SVG, PNG or PDF file.")
 def compare(
     experiment: str, campaign: CampaignOptions, protocols: tuple[str, ...], **files: Path | None
 ) -> None:

@@ -9,9 +9,9 @@ import click
 
 from kube_actors.cli.flags import F
 from kube_actors.cli.lab.step import offer_trace
-from kube_actors.cli.lab.subject import given_options, subject_options
+from kube_actors.cli.lab.subject import subject_options
 from kube_actors.cli.output import echo, echo_report, is_terminal, show_progress
-from kube_actors.cli.parameters import Duration, parse_assignments
+from kube_actors.cli.parameters import Duration, is_given, parse_assignments
 
 if TYPE_CHECKING:
     from kube_actors.lab import Bounds, Exploration, Progress
@@ -72,13 +72,14 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     from kube_actors import lab
 
     names = (*_COUNTS, "ordered", "functions")
-    deepen = given["deepen"] or not (given_options(names) or given["walks"])
+    is_bounded = any(map(is_given, names))
+    deepen = given["deepen"] or not (is_bounded or given["walks"])
     try:
         result = lab.explore(
             protocol,
             given["nodes"],
             parse_assignments("--option", given["option"]),
-            bounds=lab.Bounds(**{n: given[n] for n in names}) if given_options(names) else None,
+            bounds=lab.Bounds(**{n: given[n] for n in names}) if is_bounded else None,
             limits=lab.Limits(
                 given["max_states"],
                 given["max_depth"],

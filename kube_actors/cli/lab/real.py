@@ -3,30 +3,25 @@
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.flags import together
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import parse_assignments
 
 if TYPE_CHECKING:
     from kube_actors.actor import Tls
 
-F = TypeVar("F", bound=Callable[..., Any])
 TlsFiles = tuple[str, str, str] | None
-
-
-def _group_options(command: F) -> F:
-    file = click.Path(exists=True, dir_okay=False)
-    for option in (
-        click.option("--plain", is_flag=True, help="Allow plain TCP beyond loopback."),
-        click.option("--tls", nargs=3, type=file, metavar="CA CERT KEY", help="Use mutual TLS."),
-        click.option("--peers", required=True, help="HOST:PORT of every node, with commas."),
-        click.option("--node", required=True, type=int, help="A position in --peers, from 1."),
-    ):
-        option(command)
-    return command
+_FILE = click.Path(exists=True, dir_okay=False)
+_group_options = together(
+    click.option("--node", required=True, type=int, help="A position in --peers, from 1."),
+    click.option("--peers", required=True, help="HOST:PORT of every node, with commas."),
+    click.option("--tls", nargs=3, type=_FILE, metavar="CA CERT KEY", help="Use mutual TLS."),
+    click.option("--plain", is_flag=True, help="Allow plain TCP beyond loopback."),
+)
 
 
 def _tls(files: TlsFiles) -> "Tls | None":

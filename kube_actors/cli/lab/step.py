@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.lab.subject import given_options, subject_options
+from kube_actors.cli.lab.subject import subject_options
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import parse_assignments
+from kube_actors.cli.parameters import is_given, parse_assignments
 
 if TYPE_CHECKING:
     from kube_actors.lab import Stepper, Trace
@@ -43,7 +43,7 @@ def step(
 
     with as_usage_error(LabError):
         if trace is not None:
-            for name in given_options(given):
+            for name in filter(is_given, given):
                 raise LabError(
                     f"--{name.replace('_', '-')} cannot be used with --trace: a trace has its own "
                     "settings"

@@ -1,7 +1,5 @@
 """The options that name a protocol's settings, shared by ``lab explore`` and ``lab step``."""
 
-from collections.abc import Iterable
-
 import click
 
 from kube_actors.cli.flags import together
@@ -17,9 +15,3 @@ subject_options = together(
     ),
 )
 """Adds ``--nodes``, ``--option``, ``--mutant`` and ``--slow-disks`` to a command."""
-
-
-def given_options(names: Iterable[str]) -> list[str]:
-    """Return those parameter ``names`` that the user set explicitly for the current command."""
-    context, default = click.get_current_context(), click.core.ParameterSource.DEFAULT
-    return [name for name in names if context.get_parameter_source(name) is not default]

@@ -7,6 +7,7 @@ from threading import Event
 
 import click
 
+from kube_actors.cli import flags
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo
 
@@ -23,9 +24,7 @@ _ASK_S = 0.2
     "--actors", is_flag=True, help="Show the messages between actors; --client filters by address."
 )
 @click.option("--stop", is_flag=True, help="Stop recording.")
-@click.option(
-    "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."
-)
+@flags.output
 def trace(
     kubeconfig: Kubeconfig, follow: bool, client: str, actors: bool, stop: bool, output: str
 ) -> None:

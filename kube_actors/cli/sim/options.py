@@ -11,37 +11,44 @@ from importlib import import_module
 from pathlib import Path
 
 import click
-from click.core import ParameterSource
 
 from kube_actors import selftest
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.flags import together
 from kube_actors.cli.output import echo
+from kube_actors.cli.parameters import SEED, is_given
 from kube_actors.cli.protocol import PROTOCOL_HELP
 from kube_actors.faults import Schedule
 
 FOUND_EXIT = 1
 
-scenario_option = click.option(
-    "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."
+seed_options = together(
+    click.argument("seed", type=SEED),
+    click.option(
+        "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."
+    ),
+    click.option(
+        "--mutant",
+        metavar="NAME",
+        help="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
+    ),
+    click.option(
+        "--fault",
+        "only",
+        multiple=True,
+        metavar="NAME",
+        help="Inject only these faults, as `sim run` did.",
+    ),
 )
-mutant_option = click.option(
-    "--mutant",
-    metavar="NAME",
-    help="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
-)
+"""Adds the parameters that name one run."""
+
 protocol_option = click.option(
     "--protocol",
     default="",
     metavar="NAME",
     help=f"{PROTOCOL_HELP} The scenario then defaults to cluster.",
 )
-fault_option = click.option(
-    "--fault",
-    "only",
-    multiple=True,
-    metavar="NAME",
-    help="Inject only these faults, as `sim run` did.",
-)
+
 import_option = click.option(
     "--import",
     "modules",
@@ -114,8 +121,7 @@ def find_variant(
         raise click.UsageError(
             "--fault selects generated faults and cannot be used with --schedule"
         )
-    is_default = context.get_parameter_source("scenario") is ParameterSource.DEFAULT
-    names = () if (mutant or protocol) and is_default else (name,)
+    names = () if (mutant or protocol) and not is_given("scenario") else (name,)
     return find_variants(names, faults, mutant or "", protocol)[0]
 
 

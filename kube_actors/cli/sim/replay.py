@@ -6,40 +6,36 @@ from pathlib import Path
 import click
 
 from kube_actors import selftest
+from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import SEED, InputPath
+from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sim.findings import print_findings, run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     check_writable,
-    fault_option,
     find_variant,
     import_modules,
     import_option,
-    mutant_option,
     protocol_option,
     read_schedule,
-    scenario_option,
+    seed_options,
 )
 
 
 @click.command()
-@click.argument("seed", type=SEED)
-@scenario_option
-@mutant_option
-@fault_option
+@seed_options
 @click.option(
     "--schedule", type=InputPath(), help="Use this fault schedule instead of the seed's own."
 )
 @click.option(
     "--report",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=FILE,
     metavar="FILE.html",
     help="Write an HTML report here.",
 )
 @click.option(
     "--trace",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=FILE,
     metavar="FILE.json",
     help="Write a Perfetto trace here.",
 )

@@ -7,34 +7,28 @@ from pathlib import Path
 import click
 
 from kube_actors import selftest
+from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import SEED, Duration, InputPath
+from kube_actors.cli.parameters import Duration, InputPath
 from kube_actors.cli.sim.findings import run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     check_writable,
-    fault_option,
     find_variant,
     import_modules,
     import_option,
-    mutant_option,
     protocol_option,
     read_schedule,
-    scenario_option,
+    seed_options,
 )
 
 
 @click.command()
-@click.argument("seed", type=SEED)
-@scenario_option
-@mutant_option
-@fault_option
+@seed_options
 @click.option(
     "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
 )
-@click.option(
-    "--out", type=click.Path(dir_okay=False, path_type=Path), help="Write the shrunk schedule here."
-)
+@click.option("--out", type=FILE, help="Write the shrunk schedule here.")
 @click.option(
     "--time",
     "time_s",
