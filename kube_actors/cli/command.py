@@ -12,7 +12,6 @@ import click
 
 from kube_actors._base.dependencies import DependencyError
 from kube_actors.cli import flags
-from kube_actors.cli.certificates import pki
 from kube_actors.cli.chaos import chaos
 from kube_actors.cli.chaos_run import chaos_run
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
@@ -21,6 +20,7 @@ from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
 from kube_actors.cli.operators import test, trace
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.pki import pki
 from kube_actors.cli.sections import SectionedGroup
 from kube_actors.cli.servers import master, node, run, serve, up
 from kube_actors.cli.setup import completion, schema

@@ -8,16 +8,25 @@ from random import Random
 
 import click
 
+from kube_actors.cli import flags
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
-from kube_actors.cluster import NoFreeBlock, claim_block
-from kube_actors.cluster.processes import PkiDirectory, PkiError
 
 DAY_S = 86_400.0
 
 
-def run_init(directory: Path) -> None:
-    """Create a cluster's CA and print the next steps."""
+@click.group()
+def pki() -> None:
+    """Create and list the certificates of a multi-process cluster."""
+
+
+@pki.command("init")
+@click.argument("directory", type=flags.DIRECTORY)
+def pki_init(directory: Path) -> None:
+    """Create a new cluster's CA, token signing key and admin credentials in DIRECTORY."""
+    from kube_actors.cluster import NoFreeBlock, claim_block
+    from kube_actors.cluster.processes import PkiDirectory, PkiError
+
     with as_failure(PkiError, NoFreeBlock):
         claim = claim_block(Random(os.urandom(8)).randrange(200))
         claim.close()
@@ -28,7 +37,24 @@ def run_init(directory: Path) -> None:
     echo(f"      kube-actors pki issue {directory} --node n1")
 
 
-def run_issue(
+@pki.command("issue")
+@click.argument("directory", type=flags.DIRECTORY)
+@click.argument("names", nargs=-1, required=True, metavar="NAME...")
+@click.option(
+    "--host", "hosts", multiple=True, help="A host name or address to put in the certificate."
+)
+@click.option(
+    "--days",
+    default=365,
+    show_default=True,
+    type=click.IntRange(1, 3650),
+    help="Days until the certificates expire.",
+)
+@click.option("--node", is_flag=True, help="Issue node certificates, which cannot serve the API.")
+@click.option(
+    "--etcd", is_flag=True, help="Issue client certificates valid only for the etcd endpoints."
+)
+def pki_issue(
     directory: Path,
     names: tuple[str, ...],
     hosts: tuple[str, ...],
@@ -37,17 +63,19 @@ def run_issue(
     node: bool,
     etcd: bool,
 ) -> None:
-    """Run ``kube-actors pki issue``: issue a certificate and a key for each of ``names``."""
+    """Issue the certificates of the processes NAME..., for both ends of mutual TLS."""
+    from kube_actors.cluster.processes import PkiDirectory, PkiError
+
     if etcd and (node or hosts):
         raise click.UsageError("--etcd cannot be combined with --node or --host")
-    pki, chance = PkiDirectory(directory), os.urandom
+    ca, chance = PkiDirectory(directory), os.urandom
     for name in names:
         now_s, valid_s = time.time(), days * DAY_S
         with as_failure(PkiError, ValueError):
             if etcd:
-                issued = pki.issue_etcd_client(name, now_s=now_s, entropy=chance, valid_s=valid_s)
+                issued = ca.issue_etcd_client(name, now_s=now_s, entropy=chance, valid_s=valid_s)
             else:
-                issued = pki.issue(
+                issued = ca.issue(
                     name, hosts, now_s=now_s, entropy=chance, valid_s=valid_s, node=node
                 )
         echo(
@@ -55,8 +83,12 @@ def run_issue(
         )
 
 
-def run_show(directory: Path) -> None:
-    """List the certificates and when they expire."""
+@pki.command("show")
+@click.argument("directory", type=flags.DIRECTORY)
+def pki_show(directory: Path) -> None:
+    """List the certificates in DIRECTORY, with their hosts and expiry dates."""
+    from kube_actors.cluster.processes import PkiDirectory, PkiError
+
     with as_failure(PkiError):
         found = PkiDirectory(directory).show()
     now = datetime.fromtimestamp(time.time(), UTC)
