@@ -115,9 +115,8 @@ def search_scenarios(
             expired=lambda: clock() >= deadline_s,
             keeps_started=True,
         )
-        _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress).start(
-            points
-        )
+        campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
+        campaign.start(points)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
