@@ -30,7 +30,7 @@ Always = Callable[[Change], None]
 """An invariant: raises AssertionError for a store change that must not happen."""
 
 SHRINK_RUNS_MAX = 40
-PERHAPS_YOURS = {"expectation": "expect", "crash": "alive", "time-passes": "rest"}
+PERHAPS_YOURS = {"expectation": "expect", "crash": "alive", "time-passes": "quiescence"}
 """The invariants that an operator can violate by itself, mapped to their oracle names."""
 
 
@@ -225,7 +225,7 @@ class World:
             broken, faultless = (OperatorRecorder(run.seed, self._operators) for _ in range(2))
             shown = self._live(plan, always, run.seed, shrunk.after, broken).findings[0]
             self._live(plan, always, run.seed, Schedule(), faultless)
-            oracle = PERHAPS_YOURS.get(shown.property, "ours")
+            oracle = PERHAPS_YOURS.get(shown.property, "internal-error")
             broken.report(faultless, oracle, f"{shown.property}: {shown.text}", again, folder)
             lines.append(f"  report: {folder / 'report.html'}")
         raise WorldBroken("\n".join(lines), run, shrunk)
