@@ -4,11 +4,13 @@
 they imported them, and notes or rejects what cannot follow. Other threads keep the real ones, and
 everything is restored when the run ends. C extensions that call the operating system themselves are
 not covered; a ``Trace`` finds where two runs of one seed differ.
+
+A ``GuestLoop`` gives an async function an event loop of its own, to be killed at any point.
 """
 
 from kube_actors.simulation.ambient.environment import Ambient
-from kube_actors.simulation.ambient.loops import Numbered, SocketLoop, Task
-from kube_actors.simulation.ambient.state import current_run
+from kube_actors.simulation.ambient.guest_loop import GuestLoop
+from kube_actors.simulation.ambient.hosting import epoch_of, host_guests
 from kube_actors.simulation.ambient.trace import Trace
 
-__all__ = ["Ambient", "current_run", "Numbered", "SocketLoop", "Task", "Trace"]
+__all__ = ["Ambient", "epoch_of", "GuestLoop", "host_guests", "Trace"]

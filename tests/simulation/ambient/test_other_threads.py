@@ -14,8 +14,8 @@ import pytest
 import trio
 from anyio.from_thread import start_blocking_portal
 
+from kube_actors.simulation.ambient import host_guests
 from kube_actors.simulation.ambient.interception import outside
-from kube_actors.simulation.guest import host_guests
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager
 from threading import get_ident
 
-from kube_actors.simulation.ambient import Ambient
+from kube_actors.simulation.ambient.environment import Ambient
 from kube_actors.simulation.determinism import Nondeterminism, replaced
 
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import anyio
 
-from kube_actors.simulation.ambient import Numbered, SocketLoop, Task, current_run
+from kube_actors.simulation.ambient.loops import Numbered, SocketLoop, Task
+from kube_actors.simulation.ambient.state import current_run
 from kube_actors.simulation.network import CURRENT_PROGRAM, Host, LocalProgram, Socket
 
 _SHUTDOWN_ITERATIONS_MAX = 200
