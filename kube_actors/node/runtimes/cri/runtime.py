@@ -23,6 +23,7 @@ from attrs import evolve
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
+from kube_actors.node.runtimes.base import BaseRuntime
 from kube_actors.node.runtimes.cri import cgroups, configs
 from kube_actors.node.runtimes.cri.container import CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
@@ -58,7 +59,7 @@ def _refused_as(reason: str) -> Iterator[None]:
         raise RuntimeRefused(reason, str(error)) from None
 
 
-class CriRuntime:
+class CriRuntime(BaseRuntime[CriPod]):
     """A ``ContainerRuntime`` that runs pods in a CRI engine such as containerd.
 
     Several nodes may share one engine. Each labels its own sandboxes and containers.
@@ -67,20 +68,19 @@ class CriRuntime:
     uses_files = True
 
     def __init__(self, root_dir: Path, engine: Engine) -> None:
+        super().__init__()
         self.root_dir = root_dir = root_dir.absolute()
         self._engine, self.name, self.version = engine, "cri", "unknown"
         self.outage = self.network_outage = ""
         self._cleared = self._systemd = False
         self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
         self._ours = {"label_selector": configs.pairs(self._labels.items())}
-        self._pods: dict[str, CriPod] = {}
         self._containers: dict[str, CriContainer] = {}
         stop = partial(self._end, "Stop")
         self._relister = Relister(engine, self._ours, self._pods, self._containers, stop)
         self._errands: list[_Errand] = []
         self._tasks: TaskGroup | None = None
         self._tries = count()
-        self.attach(lambda uid: None, float)
 
     @classmethod
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
@@ -131,36 +131,6 @@ class CriRuntime:
                 await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
             tasks.cancel_scope.cancel()
         remove_tree(self.root_dir / "pods")
-
-    def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
-        """Set the listener for pod changes, and the clock."""
-        self._changed, self._now = listener, now
-
-    def shortcoming(self) -> str:
-        """Return "": there is no limitation to report."""
-        return ""
-
-    def handles(self, handler: str) -> bool:
-        """Return True: the engine validates the handler when it creates the sandbox."""
-        return True
-
-    def next_due(self) -> float:
-        """Return inf: this runtime needs no ``advance`` calls."""
-        return math.inf
-
-    def advance(self, now: float) -> None:
-        """Do nothing: ``run`` drives this runtime."""
-
-    def scripted_probe(self, container_id: str, kind: protocol.ProbeKind, now: float) -> None:
-        """Return None: probes run against the real container."""
-
-    def sandboxes(self) -> Sequence[protocol.SandboxStatus]:
-        """Return this node's sandboxes."""
-        return [each.status for each in self._pods.values()]
-
-    def sandbox(self, pod_uid: str) -> protocol.SandboxStatus | None:
-        """Return the pod's sandbox, with the IP address that the engine assigned, or None."""
-        return self._pods[pod_uid].status if pod_uid in self._pods else None
 
     def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
         """Return the statuses of the pod's container instances, as of the last poll of the
@@ -213,7 +183,7 @@ class CriRuntime:
                     break
                 except EngineError as error:
                     found = ImageStatus(
-                        ImageState.FAILED, "", "ErrImagePull", str(error), self._now()
+                        ImageState.FAILED, "", "ErrImagePull", str(error), self._clock()
                     )
             pod.images[name] = found
             self._changed(pod.config.pod_uid)
@@ -276,10 +246,10 @@ class CriRuntime:
 
     async def remove_sandbox(self, pod_uid: str) -> None:
         """Remove the sandbox and its containers."""
-        await self.stop_sandbox(pod_uid, self._now())
+        await self.stop_sandbox(pod_uid, self._clock())
         if pod := self._pods.pop(pod_uid, None):
             for each in self.containers(pod_uid):
-                self._containers.pop(each.id).end(137, "Error", "", self._now())
+                self._containers.pop(each.id).end(137, "Error", "", self._clock())
             await self._end("Remove", pod.id, pod_uid=pod_uid)
 
     async def _end(self, verb: str, sandbox: str, after_s: float = 0.0, pod_uid: str = "") -> None:
@@ -362,7 +332,7 @@ class CriRuntime:
     def _stop(self, container_id: str, deadline: float) -> None:
         async def stop(run: CriContainer) -> None:
             while not run.ended:
-                left_s = max(math.ceil(deadline - self._now()), 0)
+                left_s = max(math.ceil(deadline - self._clock()), 0)
                 asked = pb.StopContainer(container_id=run.id, timeout=left_s)
                 with suppress(EngineError):
                     await self._engine.call("StopContainer", asked, timeout_s=left_s + CALL_S)
@@ -432,7 +402,7 @@ class CriRuntime:
                 tasks.start_soon(self._check_on, self._engine.give_up)
                 for errand in self._errands:
                     tasks.start_soon(self._do, errand)
-                await self._relister.run(self._changed, self._now)
+                await self._relister.run(self._changed, self._clock)
             finally:
                 self._tasks = None
                 # Limit the shielded calls, because the kubelet's shutdown waits for them.

@@ -20,6 +20,7 @@ from attrs import evolve
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
+from kube_actors.node.runtimes.base import BaseRuntime
 from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.process.applets import link_applets
 from kube_actors.node.runtimes.process.cgroups import find_parents
@@ -48,14 +49,11 @@ from kube_actors.node.runtimes.protocol import (
     ExecResult,
     ImageSpec,
     ImageStatus,
-    Listener,
     LogQuery,
-    ProbeKind,
     RuntimeRefused,
     SandboxConfig,
     SandboxState,
     SandboxStatus,
-    ScriptedProbe,
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
@@ -75,7 +73,7 @@ _LOST_STATUS = (
 )
 
 
-class ProcessRuntime:
+class ProcessRuntime(BaseRuntime[ProcessPod]):
     """A ``ContainerRuntime`` that runs host processes; each node needs its own ``root_dir``.
 
     The creator must close it: ``aclose`` (or leaving ``async with``) kills all its processes.
@@ -95,15 +93,13 @@ class ProcessRuntime:
         handler: str = "process",
         network: NodeNetwork | None = None,
     ) -> None:
+        super().__init__()
         self.root_dir = root_dir = root_dir.absolute()
         self.name, self._network, self.version = handler, network, oci_version(handler) or "0.1.0"
         self.shares_ports = network is None
         inside = network.fabric.inside if network else ()
         self._isolation = Isolation(isolation, inside, root_dir / "overlay-probe")
         self.catalogue = Catalogue().with_images(images or {})
-        self._now: Callable[[], float] = float
-        self._listener: Listener | None = None
-        self._pods: dict[str, ProcessPod] = {}
         self._containers: dict[str, ProcessContainer] = {}
         self._pulls = Pulls(self.catalogue, by_default=handler != "process")
         self.list_images = self._pulls.held
@@ -141,11 +137,6 @@ class ProcessRuntime:
 
     # Queries
 
-    def attach(self, listener: Listener, now: Callable[[], float]) -> None:
-        """Set the listener for pod changes, and the clock that timestamps exits and logs."""
-        self._listener = listener
-        self._now = now
-
     def shortcoming(self) -> str:
         """Return a warning if namespace isolation was requested but is unavailable, else ""."""
         return self._isolation.shortcoming()
@@ -153,22 +144,6 @@ class ProcessRuntime:
     def handles(self, handler: str) -> bool:
         """Check whether a RuntimeClass handler is "process" or an installed OCI runtime."""
         return handler == "process" or oci_program(handler) is not None
-
-    def next_due(self) -> float:
-        """Return inf: this runtime needs no ``advance`` calls."""
-        return float("inf")
-
-    def advance(self, now: float) -> None:
-        """Do nothing: ``run`` drives this runtime."""
-
-    def sandboxes(self) -> Sequence[SandboxStatus]:
-        """Return all pod sandboxes, including stopped ones."""
-        return [pod.status for pod in self._pods.values()]
-
-    def sandbox(self, pod_uid: str) -> SandboxStatus | None:
-        """Return the pod's sandbox or None; one that is STOPPED stays until it is removed."""
-        pod = self._pods.get(pod_uid)
-        return pod.status if pod else None
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
         """Return the statuses of the pod's container instances, oldest first."""
@@ -178,12 +153,6 @@ class ProcessRuntime:
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
         """Return an image's status from the catalogue or, for OCI pods, from the image store."""
         return self._pulls.status(self._pods.get(pod_uid), image)
-
-    def scripted_probe(
-        self, container_id: str, kind: ProbeKind, now: float
-    ) -> ScriptedProbe | None:
-        """Return None: probes run against the real process."""
-        return None
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, ContainerStats]:
         """Return each running container's resource usage, summed over its processes."""
@@ -257,7 +226,7 @@ class ProcessRuntime:
         pod = self._pods.get(pod_uid)
         if pod is None or pod.config.directory is None:
             return
-        await self.stop_sandbox(pod_uid, self._now())
+        await self.stop_sandbox(pod_uid, self._clock())
         with anyio.move_on_after(REAP_S_MAX):
             while pod.alive:
                 await self._watch.wait_end()
@@ -300,7 +269,7 @@ class ProcessRuntime:
             except OSError as error:
                 raise RuntimeRefused("CreateContainerError", str(error)) from error
             self._has_applets = True
-        return pod.create(config, self.catalogue, self._cgroups, now, self._now)
+        return pod.create(config, self.catalogue, self._cgroups, now, self._clock)
 
     async def start_container(self, container_id: str, now: float) -> None:
         """Start the container's process.
@@ -462,7 +431,7 @@ class ProcessRuntime:
     async def run(self) -> None:
         """Copy container output, record exits and pull images, until cancelled."""
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(self._pulls.run, self._changed, self._now)
+            tasks.start_soon(self._pulls.run, self._changed, self._clock)
             tasks.start_soon(self._stragglers.run)
             tasks.start_soon(self._clocks.run)
             await self._watch.run()
@@ -488,11 +457,7 @@ class ProcessRuntime:
         container.group = None
         if faked := self._faked_exits.pop(container.status.id, None):
             code, why = faked[0], faked[1:]
-        container.ended(code, self._now(), *why)
+        container.ended(code, self._clock(), *why)
         if (pod := self._pods.get(container.config.pod_uid)) and pod.namespaces:
             pod.namespaces.end(container.config)
         self._changed(container.config.pod_uid)
-
-    def _changed(self, pod_uid: str) -> None:
-        if self._listener is not None:
-            self._listener(pod_uid)

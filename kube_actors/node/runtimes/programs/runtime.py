@@ -35,7 +35,6 @@ from kube_actors.node.runtimes.protocol import (
     SandboxConfig,
     ScriptedProbe,
 )
-from kube_actors.node.runtimes.protocol import Listener as PodListener
 from kube_actors.node.runtimes.session import Session, SessionConfig
 from kube_actors.node.runtimes.simulated import (
     Script,
@@ -150,11 +149,6 @@ class ProgramRuntime(SimulatedRuntime):
         self._host, self._add_host = host, add_host
         self._sandboxes: dict[str, _Sandbox] = {}
         self._runs: dict[str, _Run] = {}
-
-    def attach(self, listener: PodListener, now: Callable[[], float]) -> None:
-        """Set the listener for pod changes, and the clock for logs and exits."""
-        super().attach(listener, now)
-        self._clock = now
 
     async def aclose(self) -> None:
         """Drop all pods as in a power cut, which loses a part of what they have not synced."""

@@ -18,6 +18,7 @@ from attrs import evolve
 from kube_actors._base.frozen import define
 from kube_actors.api import annotation_problem
 from kube_actors.node.images import split_name
+from kube_actors.node.runtimes.base import BaseRuntime
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerState,
@@ -27,7 +28,6 @@ from kube_actors.node.runtimes.protocol import (
     ImageSpec,
     ImageState,
     ImageStatus,
-    Listener,
     LogQuery,
     ProbeKind,
     RuntimeRefused,
@@ -73,7 +73,7 @@ class _Pod:
     pulls: dict[str, ImageStatus] | None = None
 
 
-class SimulatedRuntime:
+class SimulatedRuntime(BaseRuntime[_Pod]):
     """A container runtime that only pretends to run containers, with scripted timing and failures.
 
     ``script`` describes how containers behave by default, and ``by_image`` overrides it by image
@@ -94,11 +94,10 @@ class SimulatedRuntime:
         script: Script | None = None,
         by_image: Mapping[str, Script] | None = None,
     ) -> None:
+        super().__init__()
         self._rng = rng
         self._script = script or Script()
         self._by_image = by_image or {}
-        self._listener: Listener | None = None
-        self._pods: dict[str, _Pod] = {}
         self._containers: dict[str, _Container] = {}
         self._images: dict[str, ImageStatus] = {}
         self._timers, self._now = Timers(), 0.0
@@ -114,10 +113,6 @@ class SimulatedRuntime:
     def _fails(self, stage: Stage) -> bool:
         return stage.failure_rate > 0.0 and stage.fails(self._random)
 
-    def attach(self, listener: Listener, now: Callable[[], float]) -> None:
-        """Set the listener for pod changes; ``now`` is unused, as each command passes the time."""
-        self._listener = listener
-
     async def run(self) -> None:
         """Return at once: ``advance`` drives this runtime."""
 
@@ -126,14 +121,6 @@ class SimulatedRuntime:
         self._pods.clear()
         self._containers.clear()
         self._timers = Timers()
-
-    def shortcoming(self) -> str:
-        """Return "": there is no limitation to report."""
-        return ""
-
-    def handles(self, handler: str) -> bool:
-        """Return True: every RuntimeClass handler can be simulated."""
-        return True
 
     def next_due(self) -> float:
         """Return when the first of all scripted changes happens (unix seconds, inf: none)."""
@@ -145,15 +132,6 @@ class SimulatedRuntime:
         self._timers.fire(now)
 
     # Queries
-
-    def sandboxes(self) -> Sequence[SandboxStatus]:
-        """Return the statuses of all pod sandboxes, in the order in which they were created."""
-        return [pod.status for pod in self._pods.values()]
-
-    def sandbox(self, pod_uid: str) -> SandboxStatus | None:
-        """Return the status of the pod's sandbox, or None; it is STARTING for a scripted time."""
-        pod = self._pods.get(pod_uid)
-        return pod.status if pod is not None else None
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
         """Return the statuses of the pod's container instances that were not removed, oldest
@@ -426,7 +404,3 @@ class SimulatedRuntime:
         follower = self._followers.pop(container_id, None)
         if follower is not None:
             follower.set()
-
-    def _changed(self, pod_uid: str) -> None:
-        if self._listener is not None:
-            self._listener(pod_uid)
