@@ -11,7 +11,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Protocol
 
-from attrs import field
+from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.network import HostPort
@@ -122,6 +122,11 @@ class SandboxStatus:
     created_at: float
     enforces: frozenset[str] = frozenset()
     former: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, config: SandboxConfig, state: SandboxState, now: float) -> "SandboxStatus":
+        """Return the status of a new sandbox."""
+        return cls(config.pod_uid, config.namespace, config.name, config.ip, state, now)
 
 
 @frozen
@@ -239,6 +244,24 @@ class ContainerStatus:
     message: str = ""
     origin: Origin = Origin()
     user: User | None = None
+
+    @classmethod
+    def of(cls, config: ContainerConfig, id_: str, image_ref: str, now: float) -> "ContainerStatus":
+        """Return the status of a new container."""
+        who = (id_, config.pod_uid, config.name, config.attempt)
+        return cls(*who, ContainerState.CREATED, config.image, image_ref, now, origin=config.origin)
+
+    def exited(self, code: int, now: float, reason: str, message: str) -> "ContainerStatus":
+        """Return the status after an exit. Without a ``reason``, the code decides it."""
+        return evolve(
+            self,
+            state=ContainerState.EXITED,
+            started_at=self.started_at or now,
+            finished_at=now,
+            exit_code=code,
+            reason=reason or ("Completed" if code == 0 else "Error"),
+            message=message,
+        )
 
 
 @frozen

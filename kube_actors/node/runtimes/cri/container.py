@@ -76,10 +76,8 @@ class CriContainer:
         message = message[:_WORDS_MAX] or self.volumes.termination_message()
         if not message and code and self.config.message_from_log:
             message = last_words(self)
-        over = evolve(self.status, state=ContainerState.EXITED, finished_at=now, exit_code=code)
-        self.status = evolve(
-            over, reason=reason, message=message, started_at=over.started_at or now
-        )
+        # The engine's reason stays, even if it is empty.
+        self.status = evolve(self.status.exited(code, now, reason, message), reason=reason)
 
     async def rotate(self, engine: Engine) -> None:
         """Rotate the container's log file if it has exceeded the size limit."""

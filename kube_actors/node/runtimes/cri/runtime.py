@@ -221,8 +221,8 @@ class CriRuntime(BaseRuntime[CriPod]):
                 raise
             await route_to_services(config, about)
         config = evolve(config, ip=about.status.network.text or config.ip)
-        who = (config.pod_uid, config.namespace, config.name, config.ip)
-        status = protocol.SandboxStatus(*who, protocol.SandboxState.READY, now, configs.ENFORCED)
+        status = protocol.SandboxStatus.of(config, protocol.SandboxState.READY, now)
+        status = evolve(status, enforces=configs.ENFORCED)
         if dead := self._pods.get(config.pod_uid):
             self._begin(partial(self._end, "Remove", dead.id))
             status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))
@@ -288,10 +288,7 @@ class CriRuntime(BaseRuntime[CriPod]):
             asked = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
             its = (await self._engine.call("CreateContainer", asked)).text
             await run_in_thread(log.touch)
-        who = (f"{self.name}://{its}", config.pod_uid, config.name, config.attempt)
-        status = protocol.ContainerStatus(
-            *who, ContainerState.CREATED, config.image, image.id, now, origin=config.origin
-        )
+        status = protocol.ContainerStatus.of(config, f"{self.name}://{its}", image.id, now)
         self._containers[status.id] = CriContainer(its, config, status, volumes, log)
         return status.id
 

@@ -186,15 +186,7 @@ class ProcessContainer:
         message = message or self.place.termination_message()
         if not message and exit_code and self.config.message_from_log:
             message = last_words(self.log)
-        self.status = evolve(
-            self.status,
-            state=ContainerState.EXITED,
-            started_at=self.status.started_at or now,
-            finished_at=now,
-            exit_code=exit_code,
-            reason=reason or ("Completed" if exit_code == 0 else "Error"),
-            message=valid_utf8(message),
-        )
+        self.status = self.status.exited(exit_code, now, reason, valid_utf8(message))
         self.pid_file.unlink(missing_ok=True)
         for session in self.attached:
             session.ended()

@@ -33,7 +33,6 @@ from kube_actors.node.runtimes.process.sandbox import (
 )
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
-    ContainerState,
     ContainerStatus,
     ImageStatus,
     Mount,
@@ -102,11 +101,8 @@ class ProcessPod:
         stored = self.stored(config.image) if self.oci else None
         entry = catalogue.find(config.image, stock=not self.oci)
         image = stored.program if stored else entry or Image()
-        status = ContainerStatus(
-            f"{'oci' if stored else 'process'}://{digest}", config.pod_uid, config.name,
-            config.attempt, ContainerState.CREATED, config.image,
-            stored.id if stored else f"process://{config.image}", now, origin=config.origin,
-        )  # fmt: skip
+        scheme, ref = ("oci", stored.id) if stored else ("process", f"process://{config.image}")
+        status = ContainerStatus.of(config, f"{scheme}://{digest}", ref, now)
         try:
             if server := not stored and _server(image, catalogue, config.image, self.oci):
                 image, config = self._stock(server, image, config)

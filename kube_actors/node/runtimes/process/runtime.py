@@ -186,15 +186,8 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         if oci:
             # Ignore hostPID: only a PID namespace ends a container whose runtime is killed.
             config = evolve(config, of_node=tuple(set(config.of_node) - {"pid"}))
-        status = SandboxStatus(
-            config.pod_uid,
-            config.namespace,
-            config.name,
-            config.ip,
-            SandboxState.READY,
-            now,
-            self._enforces(oci),
-        )
+        status = SandboxStatus.of(config, SandboxState.READY, now)
+        status = evolve(status, enforces=self._enforces(oci))
         namespaces = PodNamespaces(launcher, config, network) if launcher else None
         self._pods[config.pod_uid] = ProcessPod(config, status, namespaces, oci, self.root_dir)
         self._changed(config.pod_uid)

@@ -192,9 +192,7 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
         """Create the sandbox, which becomes ready after its scripted delay."""
-        status = SandboxStatus(
-            config.pod_uid, config.namespace, config.name, config.ip, SandboxState.STARTING, now
-        )
+        status = SandboxStatus.of(config, SandboxState.STARTING, now)
         annotations = tuple(a for a in config.annotations if "simulate." in a[0])
         for problem in filter(None, (annotation_problem("Pod", *pair) for pair in annotations)):
             _log.warning("pod %s/%s: %s", config.namespace, config.name, problem)
@@ -256,17 +254,7 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
             raise RuntimeRefused("CreateContainerError", "the pod's sandbox is not ready")
         key = f"{config.pod_uid}/{config.name}/{config.attempt}/{pod.status.created_at}"
         container_id = f"simulated://{hashlib.sha256(key.encode()).hexdigest()}"
-        status = ContainerStatus(
-            container_id,
-            config.pod_uid,
-            config.name,
-            config.attempt,
-            ContainerState.CREATED,
-            config.image,
-            f"simulated://{config.image}",
-            created_at=now,
-            origin=config.origin,
-        )
+        status = ContainerStatus.of(config, container_id, f"simulated://{config.image}", now)
         said = of_init_container(pod.annotations) if config.init else pod.annotations
         script = annotated(self._for_image(config.image), said)
         if script.run is None and (config.init or config.of_job):
@@ -383,15 +371,7 @@ class SimulatedRuntime(BaseRuntime[_Pod]):
         status = container.status
         if status.state is ContainerState.EXITED or status.id not in self._containers:
             return
-        container.status = evolve(
-            status,
-            state=ContainerState.EXITED,
-            started_at=status.started_at or now,
-            finished_at=now,
-            exit_code=code,
-            reason=reason or ("Completed" if code == 0 else "Error"),
-            message=message,
-        )
+        container.status = status.exited(code, now, reason, message)
         self._on_end(status.id)
         self._changed(status.pod_uid)
 
