@@ -5,8 +5,8 @@ state change the runtime calls its listener with the pod's UID, and the kubelet 
 runtime can therefore outlive the kubelet, which adopts running containers after a restart.
 """
 
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, contextmanager
 from enum import StrEnum
 from pathlib import Path
 from typing import Protocol
@@ -69,6 +69,16 @@ class RuntimeRefused(Exception):
         super().__init__(f"{reason}: {message}")
         self.reason = reason
         self.message = message
+
+
+@contextmanager
+def refused_as(reason: str, *others: type[Exception]) -> Iterator[None]:
+    """Raise RuntimeRefused in place of an OSError, or of one of the ``others``."""
+    errors: tuple[type[Exception], ...] = (OSError, *others)
+    try:
+        yield
+    except errors as error:
+        raise RuntimeRefused(reason, str(error)) from error
 
 
 @frozen

@@ -6,11 +6,10 @@ from collections.abc import (
     Awaitable,
     Callable,
     Iterable,
-    Iterator,
     Mapping,
     Sequence,
 )
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -49,14 +48,6 @@ CHECK_S = 10.0
 """The timeout of each call of the health check; a slower engine counts as down."""
 _KUBELET_SECCOMP_ROOT = Path("/var/lib/kubelet/seccomp")
 _Errand = Callable[[], Awaitable[None]]
-
-
-@contextmanager
-def _refused_as(reason: str) -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        raise RuntimeRefused(reason, str(error)) from None
 
 
 class CriRuntime(BaseRuntime[CriPod]):
@@ -271,7 +262,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         pod = self._pods[config.pod_uid]
         log = Path(f"{pod.config.directory}/logs/{config.name}/{config.attempt}.log")
         runs = {c.name: self._containers[c.id].id for c in self.containers(config.pod_uid)}
-        with _refused_as("CreateContainerError"), anyio.CancelScope(shield=True):
+        with protocol.refused_as("CreateContainerError"), anyio.CancelScope(shield=True):
             image = await self._image(config.image)
             if text := config.security.refusal(image.uid.value):
                 raise RuntimeRefused("CreateContainerConfigError", text)
@@ -309,7 +300,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         if (run := self._containers[container_id]).config.limits != limits:
             resources = configs.resources(limits, run.config.oom_score_adj)
             asked = pb.UpdateResources(container_id=run.id, linux=resources)
-            with _refused_as("ResizeError"):
+            with protocol.refused_as("ResizeError"):
                 await self._engine.call("UpdateContainerResources", asked)
                 cgroups.set_weight(run.config.pod_uid, limits)
             run.config = evolve(run.config, limits=limits)
@@ -373,7 +364,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         ways = {"stdin": config.stdin, "tty": config.tty, "stdout": True, "stderr": not config.tty}
         asked = pb.Exec(cmd=config.command, **ways) if config.command else pb.Attach(**ways)
         asked.container_id = run.id
-        with _refused_as("ExecError"):
+        with protocol.refused_as("ExecError"):
             url = (await self._engine.call(asked.DESCRIPTOR.name, asked)).text
         roles = [name.replace("tty", "resize") for name, wanted in ways.items() if wanted]
         async with streamed(url, partial(CommandSession, roles)) as session:
@@ -385,7 +376,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         if pod_uid not in self._pods:
             raise RuntimeRefused("NotListening", "the pod is gone")
         asked = pb.PortForward(pod_sandbox_id=self._pods[pod_uid].id, port=[port])
-        with _refused_as("NotListening"):
+        with protocol.refused_as("NotListening"):
             url = (await self._engine.call("PortForward", asked)).text
         async with streamed(url, partial(PortSession, port)) as session:
             yield session

@@ -39,6 +39,7 @@ from kube_actors.node.runtimes.protocol import (
     RuntimeRefused,
     SandboxConfig,
     SandboxStatus,
+    refused_as,
 )
 from kube_actors.node.runtimes.security import Security
 from kube_actors.serialization import remove_tree
@@ -103,7 +104,7 @@ class ProcessPod:
         image = stored.program if stored else entry or Image()
         scheme, ref = ("oci", stored.id) if stored else ("process", f"process://{config.image}")
         status = ContainerStatus.of(config, f"{scheme}://{digest}", ref, now)
-        try:
+        with refused_as("CreateContainerError", BadImage):
             if server := not stored and _server(image, catalogue, config.image, self.oci):
                 image, config = self._stock(server, image, config)
             elif not self.oci and catalogue.is_busybox(config.image):
@@ -123,8 +124,6 @@ class ProcessPod:
             return ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
             )
-        except (OSError, BadImage) as error:
-            raise RuntimeRefused("CreateContainerError", str(error)) from error
 
     def kill(self) -> None:
         """Kill all of the pod's processes at once; exits are recorded when they are reaped."""

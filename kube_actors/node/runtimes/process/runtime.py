@@ -54,6 +54,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxConfig,
     SandboxState,
     SandboxStatus,
+    refused_as,
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
@@ -257,10 +258,8 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
 
     def _create(self, pod: ProcessPod, config: ContainerConfig, now: float) -> ProcessContainer:
         if not self._has_applets and self.catalogue.is_busybox(config.image):
-            try:
+            with refused_as("CreateContainerError"):
                 link_applets(self.root_dir)
-            except OSError as error:
-                raise RuntimeRefused("CreateContainerError", str(error)) from error
             self._has_applets = True
         return pod.create(config, self.catalogue, self._cgroups, now, self._clock)
 
@@ -360,10 +359,8 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         if container is None or container.group is None:
             raise RuntimeRefused("NotRunning", "container is not running")
         if config.command:
-            try:
+            with refused_as("ExecError"):
                 group = await run_in_thread(beside, container, config)
-            except OSError as error:
-                raise RuntimeRefused("ExecError", str(error)) from error
             with talk(group, self._watch) as command:
                 yield command
         else:

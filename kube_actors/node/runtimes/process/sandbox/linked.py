@@ -11,11 +11,11 @@ import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_some
+from kube_actors.node.confinement import inside_of, parts_below, place_link, read_some
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_shell
 from kube_actors.node.runtimes.process.sandbox.kubeconfig import write_kubeconfig
 from kube_actors.node.runtimes.process.sandbox.volumes import MESSAGE_BYTES_MAX
-from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused, refused_as
 from kube_actors.node.runtimes.security import User
 from kube_actors.serialization import remove_tree
 
@@ -92,7 +92,7 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
     root.mkdir(parents=True, exist_ok=True)
     (root / "tmp").mkdir(exist_ok=True)
     placed: list[Mount] = []
-    try:
+    with refused_as("CreateContainerError"):
         for mount in sorted(mounts, key=lambda mount: len(parts_below(mount.container_path))):
             base, parts = locate_on_host(root, placed, mount.container_path)
             if not parts_below(mount.container_path):
@@ -104,8 +104,6 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
         # Links that the pod made in a volume may be followed if they stay inside it.
         if parts or base != root:
             inside_of(base, parts)
-    except Escapes as error:
-        raise RuntimeRefused("CreateContainerError", str(error)) from None
     return inside(root, working_dir)
 
 
@@ -125,10 +123,8 @@ def locate_on_host(root: Path, mounts: Sequence[Mount], path: str) -> tuple[Path
 
 def inside(root: Path, path: str) -> Path:
     """Convert a path in the container to a host path below ``root``. Raises RuntimeRefused."""
-    try:
+    with refused_as("CreateContainerError"):
         return root.joinpath(*parts_below(path))
-    except Escapes as error:
-        raise RuntimeRefused("CreateContainerError", str(error)) from None
 
 
 def find_program(name: str, root: Path, directory: Path, env: Mapping[str, str]) -> str:

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from kube_actors.node.confinement import Escapes, parts_below, read_some
-from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.confinement import parts_below, read_some
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused, refused_as
 
 MESSAGE_BYTES_MAX = 4096
 
@@ -54,7 +54,5 @@ class Volumes:
 
 def clean(path: str) -> str:
     """Normalize a container path to an absolute one. Raises RuntimeRefused for ``..``."""
-    try:
+    with refused_as("CreateContainerError"):
         return "/" + "/".join(parts_below(path))
-    except Escapes as error:
-        raise RuntimeRefused("CreateContainerError", str(error)) from None
