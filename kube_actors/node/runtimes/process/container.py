@@ -90,8 +90,7 @@ class ProcessContainer:
         The process waits, and executes the container's command only once ``open_gate`` is called on
         the returned group.
         """
-        stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
-        stdin = Stdin.TERMINAL if self.config.tty else stdin
+        stdin = Stdin.of(is_open=self.config.stdin, tty=self.config.tty)
         self.cgroup.limit(self.config.limits)
         _reject_nul(argv := self.argv(), self.env)
         with self._kept(self.place.start(argv, self._env(stdin), stdin)) as group:
@@ -100,7 +99,7 @@ class ProcessContainer:
         self.group, group.stop_signal = group, self.image.stop_signal
         return group
 
-    def spawn_beside(self, argv: Sequence[str], stdin: Stdin = Stdin.NOTHING) -> ProcessGroup:
+    def spawn_beside(self, argv: Sequence[str], stdin: Stdin) -> ProcessGroup:
         """Spawn an additional process in the running container, as for ``kubectl exec``.
 
         It shares the container's files, environment and working directory. It executes its command

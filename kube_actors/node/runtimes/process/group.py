@@ -38,6 +38,11 @@ class Stdin(StrEnum):
     PIPE = "pipe"
     TERMINAL = "terminal"
 
+    @classmethod
+    def of(cls, *, is_open: bool, tty: bool) -> "Stdin":
+        """Return the source for the options ``stdin`` and ``tty`` of a container or a session."""
+        return cls.TERMINAL if tty else cls.PIPE if is_open else cls.NOTHING
+
 
 # The shell reads only one line from the pipe. A session leader that opens a terminal (its path is
 # $0) acquires it as its controlling terminal.

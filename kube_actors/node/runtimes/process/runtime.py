@@ -27,8 +27,7 @@ from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.disks import DiskVolumes
-from kube_actors.node.runtimes.process.exec import ProcessExec
-from kube_actors.node.runtimes.process.group import kill_marked
+from kube_actors.node.runtimes.process.group import Stdin, kill_marked
 from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
 from kube_actors.node.runtimes.process.pod import ProcessPod
@@ -39,7 +38,7 @@ from kube_actors.node.runtimes.process.sandbox import (
     oci_program,
     oci_version,
 )
-from kube_actors.node.runtimes.process.sessions import attach, beside, talk
+from kube_actors.node.runtimes.process.sessions import attach, collect, talk
 from kube_actors.node.runtimes.process.stats import tree_stats
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX, GroupWatch
 from kube_actors.node.runtimes.protocol import (
@@ -335,20 +334,12 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         container = self._containers.get(container_id)
         if container is None or container.group is None:
             return ExecResult(-1, "container is not running", errored=True)
-        execution = ProcessExec(container)
         try:
-            group = await run_in_thread(execution.spawn, argv)
+            group = await run_in_thread(container.spawn_beside, argv, Stdin.NOTHING)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
             return ExecResult(126, text, errored=True)
-        self._watch.admit(group, execution.write, execution.ended)
-        try:
-            with anyio.move_on_after(timeout_s):
-                await execution.done.wait()
-        finally:
-            if not execution.done.is_set():
-                self._watch.abandon(group)
-        return execution.result(errored=group.failed_to_start)
+        return await collect(group, self._watch, timeout_s)
 
     @asynccontextmanager
     async def open_session(
@@ -359,8 +350,9 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         if container is None or container.group is None:
             raise RuntimeRefused("NotRunning", "container is not running")
         if config.command:
+            stdin = Stdin.of(is_open=config.stdin, tty=config.tty)
             with refused_as("ExecError"):
-                group = await run_in_thread(beside, container, config)
+                group = await run_in_thread(container.spawn_beside, config.command, stdin)
             with talk(group, self._watch) as command:
                 yield command
         else:

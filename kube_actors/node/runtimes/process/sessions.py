@@ -1,22 +1,40 @@
-"""Opens and closes exec and attach sessions in the process runtime."""
+"""Exec probes and hooks, and exec and attach sessions, in the process runtime."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import anyio
+
 from kube_actors.node.runtimes.process.container import ProcessContainer
-from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.process.group import ProcessGroup
 from kube_actors.node.runtimes.process.session import AttachedSession, CommandSession
 from kube_actors.node.runtimes.process.watch import GroupWatch
-from kube_actors.node.runtimes.session import SessionConfig
+from kube_actors.node.runtimes.protocol import ExecResult
+
+OUTPUT_BYTES_MAX = 10240
 
 
-def beside(container: ProcessContainer, config: SessionConfig) -> ProcessGroup:
-    """Spawn the command of a ``kubectl exec`` in a running container.
+async def collect(group: ProcessGroup, watch: GroupWatch, timeout_s: float) -> ExecResult:
+    """Let a spawned probe or hook run, and return its exit code and the start of its output."""
+    output, done, exit_code = bytearray(), anyio.Event(), -1
 
-    The process waits until ``talk`` lets it run. Raises RuntimeRefused, OSError.
-    """
-    stdin = Stdin.PIPE if config.stdin else Stdin.NOTHING
-    return container.spawn_beside(config.command, Stdin.TERMINAL if config.tty else stdin)
+    def write(stream: str, data: bytes) -> None:
+        output.extend(data[: OUTPUT_BYTES_MAX - len(output)])
+
+    def ended(code: int) -> None:
+        nonlocal exit_code
+        exit_code = code
+        done.set()
+
+    watch.admit(group, write, ended)
+    try:
+        with anyio.move_on_after(timeout_s):
+            await done.wait()
+    finally:
+        if not done.is_set():
+            watch.abandon(group)
+    text = output.decode("utf-8", "replace")
+    return ExecResult(exit_code, text, timed_out=not done.is_set(), errored=group.failed_to_start)
 
 
 @contextmanager

@@ -91,9 +91,7 @@ class BundleSandbox:
         self._volumes = Volumes(config, directory / "message", (pod.shared_memory,))
         self.termination_message = self._volumes.termination_message
 
-    def start(
-        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
-    ) -> ProcessGroup:
+    def start(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> ProcessGroup:
         """Write the OCI bundle's config.json and spawn runc or crun to run the container.
 
         The process waits until ``open_gate`` is called on the returned group.
@@ -112,11 +110,7 @@ class BundleSandbox:
         return group
 
     def start_beside(
-        self,
-        argv: Sequence[str],
-        env: Mapping[str, str],
-        running: ProcessGroup,
-        stdin: Stdin = Stdin.NOTHING,
+        self, argv: Sequence[str], env: Mapping[str, str], running: ProcessGroup, stdin: Stdin
     ) -> ProcessGroup:
         """Spawn a command in the running container, using the OCI runtime's ``exec``."""
         process = orjson.dumps(self._process(argv, env, stdin))

@@ -50,19 +50,13 @@ class LinkedSandbox:
         }
         write_kubeconfig(root, config.mounts, namespace, dict(config.env))
 
-    def start(
-        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
-    ) -> ProcessGroup:
+    def start(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> ProcessGroup:
         """Spawn the program in its working directory. Raises RuntimeRefused if it is not found."""
         program = find_program(argv[0], self._root, self._directory, env)
         return ProcessGroup(behind_shell([program, *argv[1:]], self._directory, env), stdin)
 
     def start_beside(
-        self,
-        argv: Sequence[str],
-        env: Mapping[str, str],
-        running: ProcessGroup,
-        stdin: Stdin = Stdin.NOTHING,
+        self, argv: Sequence[str], env: Mapping[str, str], running: ProcessGroup, stdin: Stdin
     ) -> ProcessGroup:
         """Spawn an exec command just like the main program: there are no namespaces to join."""
         return self.start(argv, env, stdin)

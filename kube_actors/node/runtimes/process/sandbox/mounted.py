@@ -101,9 +101,7 @@ class MountedSandbox:
             "sealed": config.security.read_only_root,
         }
 
-    def start(
-        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
-    ) -> ProcessGroup:
+    def start(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> ProcessGroup:
         """Spawn the container's process and build its root file system.
 
         The process executes its command only once ``open_gate`` is called on the returned group.
@@ -112,11 +110,7 @@ class MountedSandbox:
         return self._pod.start(self._config, order, stdin)
 
     def start_beside(
-        self,
-        argv: Sequence[str],
-        env: Mapping[str, str],
-        running: ProcessGroup,
-        stdin: Stdin = Stdin.NOTHING,
+        self, argv: Sequence[str], env: Mapping[str, str], running: ProcessGroup, stdin: Stdin
     ) -> ProcessGroup:
         """Spawn an exec command in the container's namespaces, as the container's user."""
         order = {**self._program, "argv": list(argv), "env": dict(env)}

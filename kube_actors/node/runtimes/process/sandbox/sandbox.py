@@ -17,17 +17,11 @@ class ContainerSandbox(Protocol):
     env: Mapping[str, str]
     user: User
 
-    def start(
-        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
-    ) -> ProcessGroup:
+    def start(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> ProcessGroup:
         """Start the container's program. Raises RuntimeRefused, OSError."""
 
     def start_beside(
-        self,
-        argv: Sequence[str],
-        env: Mapping[str, str],
-        running: ProcessGroup,
-        stdin: Stdin = Stdin.NOTHING,
+        self, argv: Sequence[str], env: Mapping[str, str], running: ProcessGroup, stdin: Stdin
     ) -> ProcessGroup:
         """Spawn an exec command in the running container. Raises RuntimeRefused, OSError."""
 
