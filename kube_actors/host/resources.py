@@ -31,13 +31,13 @@ def peak_memory_bytes() -> int:
     return int(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss) * unit
 
 
-def is_readable(descriptor: int) -> bool:
-    """Return whether reading a socket would not wait: it has data, or its peer has closed it."""
+def is_readable(descriptor: int, timeout_s: float = 0) -> bool:
+    """Wait until a descriptor has data, or its peer or process has ended; False on a timeout."""
     if not hasattr(select, "poll"):
-        return bool(select.select([descriptor], [], [], 0)[0])
+        return bool(select.select([descriptor], [], [], timeout_s)[0])
     poller = select.poll()  # Unlike ``select``, it takes descriptors above 1023.
     poller.register(descriptor, select.POLLIN)
-    return bool(poller.poll(0))
+    return bool(poller.poll(timeout_s * 1000))
 
 
 def blocking_socket_pair(kind: int = socket.SOCK_STREAM) -> tuple[socket.socket, socket.socket]:

@@ -9,7 +9,6 @@ cancellation cannot interrupt these steps.
 
 import contextlib
 import os
-import select
 import signal
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
@@ -18,7 +17,13 @@ from functools import partial
 from pathlib import Path
 
 from kube_actors._base.frozen import frozen
-from kube_actors.host import LOST_STATUS, close_descriptor, close_on_fork, with_default_signals
+from kube_actors.host import (
+    LOST_STATUS,
+    close_descriptor,
+    close_on_fork,
+    is_readable,
+    with_default_signals,
+)
 from kube_actors.node.runtimes.process.descriptors import (
     pidfd_exit_status,
     pidfd_open,
@@ -28,7 +33,7 @@ from kube_actors.node.runtimes.process.descriptors import (
 READ_BYTES = 65536
 _CANNOT_EXECUTE = 126
 _KILL_ROUNDS = 8
-_DEATH_MS_MAX = 1000
+_DEATH_S_MAX = 1.0
 
 
 class Stdin(StrEnum):
@@ -243,7 +248,7 @@ class ProcessGroup:
     def kill_and_reap(self, timeout_s: float) -> int | None:
         """Kill the group and return the leader's exit code, or None if the wait times out."""
         self.signal(signal.SIGKILL)
-        if self._code is None and _has_exited(self.pidfd, timeout_s * 1000):
+        if self._code is None and is_readable(self.pidfd, timeout_s):
             # Blocking: a tracer sees the exit first, and only then may the parent reap.
             self._code = self._reap(0)
         return self.poll()
@@ -262,12 +267,6 @@ def _closed_by(ends: tuple[int, int], *stacks: contextlib.ExitStack) -> tuple[in
     for end, stack in zip(ends, stacks, strict=True):
         stack.callback(close_descriptor, end)
     return ends
-
-
-def _has_exited(pidfd: int, timeout_ms: float) -> bool:
-    exited = select.poll()
-    exited.register(pidfd, select.POLLIN)
-    return bool(exited.poll(timeout_ms))
 
 
 def start_ticks(pid: int) -> int:
@@ -348,7 +347,7 @@ def _kill_and_wait(pids: Sequence[int]) -> None:
                 handles.append(pidfd_open(pid))
                 pidfd_send_signal(handles[-1], signal.SIGKILL)
         for handle in handles:
-            _has_exited(handle, _DEATH_MS_MAX)
+            is_readable(handle, _DEATH_S_MAX)
     finally:
         for handle in handles:
             close_descriptor(handle)

@@ -6,7 +6,6 @@ in threads, so cancellation cannot leave a process spawned but unrecorded.
 
 import marshal
 import os
-import select
 import signal
 import socket
 import subprocess
@@ -19,7 +18,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.host import blocking_socket_pair, close_descriptor, close_on_fork
+from kube_actors.host import blocking_socket_pair, close_descriptor, close_on_fork, is_readable
 from kube_actors.node.runtimes.process.descriptors import (
     memfd_create,
     pidfd_send_signal,
@@ -208,9 +207,7 @@ class Launcher:
             marshal.dump(dict(order), file)
             file.flush()
             socket.send_fds(self._orders, [b"!"], [*descriptors, file.fileno()])
-        answered = select.poll()
-        answered.register(self._orders, select.POLLIN)
-        if not answered.poll(_ANSWER_S_MAX * 1000):
+        if not is_readable(self._orders.fileno(), _ANSWER_S_MAX):
             self.close()
             raise OSError("the launcher of this node's containers does not answer")
         data = self._orders.recv(4096)
@@ -271,9 +268,7 @@ class LaunchedProcess:
         report, self._report = self._report, -1
         if report >= 0:
             with open(report, "rb", buffering=0) as lines:
-                said = select.poll()
-                said.register(lines, select.POLLIN)
-                answer = lines.read(4096) if said.poll(_ANSWER_S_MAX * 1000) else b""
+                answer = lines.read(4096) if is_readable(report, _ANSWER_S_MAX) else b""
             if answer != b"+":
                 self._refusal = answer.decode("utf-8", "replace") or "the process failed to start"
         return self._refusal
