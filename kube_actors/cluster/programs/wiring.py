@@ -26,9 +26,9 @@ from kube_actors.cluster.programs.names import search_path
 from kube_actors.cluster.programs.objects import NetworkObjects
 from kube_actors.node.images import PythonImage
 from kube_actors.node.runtimes import Properties
-from kube_actors.node.runtimes.programs import HttpClient, Program, Programs, Storage, open_listener
+from kube_actors.node.runtimes.programs import HttpClient, Program, Programs, Storage
 from kube_actors.proxy import ServiceResolver
-from kube_actors.simulation.network import Host, Listener, Network, Stream, connect
+from kube_actors.simulation.network import Host, Listener, Network, Stream, connect, listen
 
 _MASTERS, _CLIENT = "10.2.0.", "10.2.1.1"
 _HOST_NETWORK: Final = "10.3.0.0/16"
@@ -129,7 +129,7 @@ class ProgramWiring:
         ip = self._in_family(f"{_MASTERS}{number}")
         host = ClusterHost(self._network, ip, f"apiserver/{number}")
         self._tasks.start_soon(
-            self._serve_api, number, open_listener(host, API_PORT, plaintext=True)
+            self._serve_api, number, listen(host, API_PORT, ip="::", plaintext=True)
         )
         return host
 

@@ -8,7 +8,7 @@ from anyio.lowlevel import checkpoint
 
 from kube_actors.simulation.network.endpoints import HANG_UP, READABLE, WRITABLE, LookupTimeout
 from kube_actors.simulation.network.hosts import Host
-from kube_actors.simulation.network.tcp import StreamSocket
+from kube_actors.simulation.network.tcp import BACKLOG_MAX, StreamSocket
 
 _LOOKUP_TIMEOUT_S = 5.0
 
@@ -91,12 +91,12 @@ class Listener(_Waitable):
         return Stream(self.socket.accept())
 
 
-def listen(host: Host, port: int, *, backlog: int = 4096, plaintext: bool = False) -> Listener:
-    """Listen on a port of all of a host's IPv4 addresses. Raises OSError."""
+def listen(host: Host, port: int, *, ip: str = "", plaintext: bool = False) -> Listener:
+    """Listen on all of a host's IPv4 addresses, or with the ``ip`` "::" on all. Raises OSError."""
     socket = host.stream()
     socket.plaintext = plaintext
-    socket.bind(("", port))
-    socket.listen(backlog)
+    socket.bind((ip, port))
+    socket.listen(BACKLOG_MAX)
     return Listener(socket)
 
 

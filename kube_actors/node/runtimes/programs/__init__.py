@@ -8,7 +8,6 @@ volumes stay in the cluster's directory.
 from kube_actors.node.runtimes.programs.container import Container, Program, check_program
 from kube_actors.node.runtimes.programs.http import HttpClient, Response
 from kube_actors.node.runtimes.programs.runtime import ProgramRuntime, Programs
-from kube_actors.node.runtimes.programs.sockets import open_listener
 from kube_actors.node.runtimes.programs.storage import Storage
 
 __all__ = [
@@ -20,5 +19,4 @@ __all__ = [
     "Response",
     "Storage",
     "check_program",
-    "open_listener",
 ]

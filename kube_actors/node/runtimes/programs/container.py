@@ -16,7 +16,7 @@ from kube_actors.client import Client
 from kube_actors.node.runtimes.programs.asgi import AsgiApp, AsgiServer, HttpServer, lifespan
 from kube_actors.node.runtimes.programs.freezer import Freezer
 from kube_actors.node.runtimes.programs.http import HttpClient
-from kube_actors.node.runtimes.programs.sockets import Sockets, UdpSocket, check_port, open_listener
+from kube_actors.node.runtimes.programs.sockets import Sockets, UdpSocket, check_port
 from kube_actors.simulation import network
 from kube_actors.simulation.files import Files
 
@@ -176,7 +176,9 @@ class Container:
     def _listen(self, port: int, *, plaintext: bool) -> network.Listener:
         sockets = self._network()
         try:
-            listener = open_listener(sockets.host, port or network.ANY_PORT, plaintext=plaintext)
+            listener = network.listen(
+                sockets.host, port or network.ANY_PORT, ip="::", plaintext=plaintext
+            )
         except OSError as error:
             text = f"port {port or 'any'} of pod {self.pod} is in use: choose another"
             raise OSError(error.errno, text) from None

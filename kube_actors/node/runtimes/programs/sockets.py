@@ -10,14 +10,12 @@ from kube_actors.simulation.network import (
     DatagramSocket,
     Endpoint,
     Host,
-    Listener,
     Stream,
     StreamSocket,
     connect,
     look_up,
 )
 
-_BACKLOG: Final = 4096
 _SWEEP_MIN: Final = 64
 S = TypeVar("S", StreamSocket, DatagramSocket)
 
@@ -28,15 +26,6 @@ def check_port(port: object) -> None:
         raise TypeError(f"a port must be an integer, not {port!r}")
     if not 0 <= port <= 0xFFFF:
         raise ValueError(f"a port must be from 0 to 65535, not {port}")
-
-
-def open_listener(host: Host, port: int, *, plaintext: bool) -> Listener:
-    """Listen on a port of all of a host's addresses, in both IP families. Raises OSError."""
-    socket = host.stream()
-    socket.plaintext = plaintext
-    socket.bind(("::", port))
-    socket.listen(_BACKLOG)
-    return Listener(socket)
 
 
 class Sockets:
