@@ -50,7 +50,7 @@ def test_a_master_that_the_group_names_may_have_any_address_too() -> None:
     known = MasterList(parse_join(THREE), "m1")
     changes: list[tuple[int, ...]] = []
     known.changed = changes.append
-    assert not known.may_hold("m4", "store/4")
+    assert not known.join.may_hold("m4", "store/4")
     known.update(())
     assert not changes
     members = [MemberInfo(1, "m1"), MemberInfo(2), MemberInfo(5, address="store/3")]
@@ -58,12 +58,12 @@ def test_a_master_that_the_group_names_may_have_any_address_too() -> None:
     assert (known.places, changes) == ({1: "m1", 2: "m2", 3: "m3"}, [])
     known.update([*members[:2], MemberInfo(6, "m6")])
     assert (known.places, changes) == ({1: "m1", 2: "m2", 6: "m6"}, [(1, 2, 6)])
-    assert known.may_hold("m6", "store/6")
-    assert known.may_send("m6", "store/6", "store/1")
-    assert not known.may_hold("n1", "store/6")
+    assert known.join.may_hold("m6", "store/6")
+    assert known.join.may_send("m6", "store/6", "store/1")
+    assert not known.join.may_hold("n1", "store/6")
     # Who was removed must still be told so.
     known.update(members)
-    assert known.may_hold("m6", "store/6")
+    assert known.join.may_hold("m6", "store/6")
 
 
 def test_a_master_that_joins_and_is_killed_before_it_kept_its_number_votes_all_the_same(

@@ -7,6 +7,7 @@ logs or exec. A node accepts announcements only over its authenticated connectio
 from collections.abc import Callable, Iterable
 
 import anyio
+from attrs import evolve
 
 from kube_actors.actor import Actor, Address, TcpNetwork, message
 from kube_actors.client import ServerList
@@ -70,19 +71,10 @@ class KnownMasters:
     """
 
     def __init__(self, join: Join, node_number: int) -> None:
-        self._join = join
-        self._announced: dict[str, Endpoint] = {}
+        self.join = evolve(join, admitted=set())
         numbers = list(join.places)
         first = node_number % len(numbers)
         self.apiservers = ServerList(map(_apiserver, (*numbers[first:], *numbers[:first])))
-
-    def may_hold(self, name: str, address: str) -> bool:
-        """Check whether the process ``name`` may register an actor address."""
-        return name in self._announced or self._join.may_hold(name, address)
-
-    def may_send(self, name: str, source: str, target: str) -> bool:
-        """Check whether the process ``name`` may send a message from ``source`` to ``target``."""
-        return name in self._announced or self._join.may_send(name, source, target)
 
     async def follow(self, actor: Actor, network: TcpNetwork) -> None:
         """Apply the announcements that ``actor`` receives, until cancelled."""
@@ -95,8 +87,10 @@ class KnownMasters:
             latest = {name: latest[name] for name in network.connected if name in latest}
             latest[announcement.sender] = announcement
             masters = [master for known in latest.values() for master in known.masters]
-            self._announced = _endpoints(masters, network.name)
-            network.discover(self._announced)
+            announced = _endpoints(masters, network.name)
+            self.join.admitted.clear()
+            self.join.admitted.update(announced)
+            network.discover(announced)
             for master in masters:
                 if _apiserver(master.number) not in self.apiservers:
                     self.apiservers.append(_apiserver(master.number))

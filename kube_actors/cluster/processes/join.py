@@ -23,12 +23,12 @@ class Join:
     Every process is given the same list, in any order. An initial member's number is its index
     among the sorted names, so all agree without communicating. ``numbers`` holds the numbers that
     the Raft group assigned to later members. ``admitted`` holds masters that the group knows but
-    this process was not given.
+    this process was not given; each process updates them in a copy of its own.
     """
 
     masters: dict[str, Endpoint]
     numbers: dict[str, int] = attrs.field(factory=dict)
-    admitted: tuple[str, ...] = ()
+    admitted: set[str] = attrs.field(factory=set)
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -30,41 +30,19 @@ class MasterList:
     """
 
     def __init__(self, join: Join, name: str) -> None:
-        self.join = join
+        self.join = attrs.evolve(join, admitted=set(join.admitted))
         self.name = name
         self.number = join.number(name)
         self.places = join.places
         self.addresses: tuple[MasterAddress, ...] = ()
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
 
-    def may_hold(self, name: str, address: str) -> bool:
-        """Check whether the process ``name`` may register an actor address.
-
-        A master may register any address, and a node only those that carry its own name.
-        """
-        return self.join.may_hold(name, address)
-
-    def may_send(self, name: str, source: str, target: str) -> bool:
-        """Check whether the process ``name`` may send a message from ``source`` to ``target``.
-
-        A master may send anything. A node may send only from its own addresses to API servers.
-        """
-        return self.join.may_send(name, source, target)
-
-    def node_of(self, address: str) -> str:
-        """Return the name of the node that an actor address belongs to, or "" for a master's."""
-        return self.join.node_of(address)
-
     def update(self, members: Sequence[MemberInfo]) -> None:
         """Update the list from the Raft membership; an empty membership is ignored."""
         if not members:
             return
         self.addresses = tuple(filter(None, map(_address_of, members)))
-        admitted = dict.fromkeys(self.join.admitted)
-        admitted.update((one.name, None) for one in members if one.name)
-        named = tuple(one for one in admitted if one not in self.join.masters)
-        if named != self.join.admitted:
-            self.join = attrs.evolve(self.join, admitted=named)
+        self.join.admitted.update(one.name for one in members if one.name)
         known = self.join.places
         places = {place_of(one): one.name for one in members}
         found = {place: name or known.get(place, "") for place, name in places.items()}

@@ -135,8 +135,8 @@ class NodeProcess:
                     tls=tls,
                     incarnation=incarnation,
                     seed=seed,
-                    may_hold=masters.may_hold,
-                    may_send=masters.may_send,
+                    may_hold=masters.join.may_hold,
+                    may_send=masters.join.may_send,
                 ) as self.network,
                 ActorSystem(
                     links := FaultyNetwork(self.network, seed),
