@@ -35,7 +35,7 @@ class Lifecycle:
     Its annotated attributes exist only after startup; reading one earlier raises NotRunning.
     """
 
-    _block: "_DetachedBlock | _InlineBlock | None" = None
+    _block: AbstractAsyncContextManager[Any] | None = None
     _aside: "_BackgroundContext | None" = None
     _loop: HostLoop
 
@@ -52,7 +52,7 @@ class Lifecycle:
         if self._loop.is_asyncio:
             self._block = _DetachedBlock(self._live(), graceful=self._stops_gracefully())
         else:
-            self._block = _InlineBlock(self._live())
+            self._block, self._entered_by = self._live(), anyio.get_current_task().id
         try:
             await self._block.__aenter__()
         except BaseException:
@@ -70,7 +70,11 @@ class Lifecycle:
         self._loop.exit_if_forked()
         if kind is not GeneratorExit:
             self._loop.check()
-            self._block.check_task()
+            if not self._loop.is_asyncio and anyio.get_current_task().id != self._entered_by:
+                raise RuntimeError(
+                    "on trio, `async with Cluster()` must end in the task that entered it: use "
+                    "`await cluster.start()` and `await cluster.stop()`, which any task may call"
+                )
         try:
             if error is not None and (inspect := BEFORE_FAILED_EXIT.get()):
                 with anyio.CancelScope(shield=True):
@@ -232,33 +236,9 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
             abruptly=kind is GeneratorExit or not (kind is None or self._graceful)
         )
 
-    def check_task(self) -> None:
-        """Do nothing, because on asyncio any task may exit the block."""
-
     def _interrupt(self) -> None:
         self._interrupted = self._host is not None and self._host.cancel()
 
     def _uncancel(self) -> None:
         if self._interrupted and self._host is not None:
             self._host.uncancel()
-
-
-class _InlineBlock(AbstractAsyncContextManager[None]):
-    """Implements ``async with Cluster()`` on trio, where the entering task must exit the block."""
-
-    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
-        self._block = block
-        self._host = anyio.get_current_task().id
-
-    async def __aenter__(self) -> None:
-        await self._block.__aenter__()
-
-    async def __aexit__(self, kind: type[BaseException] | None, *rest: Any) -> bool | None:
-        return await self._block.__aexit__(kind, *rest)
-
-    def check_task(self) -> None:
-        if anyio.get_current_task().id != self._host:
-            raise RuntimeError(
-                "on trio, `async with Cluster()` must end in the task that entered it: use "
-                "`await cluster.start()` and `await cluster.stop()`, which any task may call"
-            )

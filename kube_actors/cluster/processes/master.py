@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import anyio
 import attrs
@@ -112,7 +112,7 @@ class MasterOptions:
     event_ttl_s: float = EVENT_TTL_S
 
 
-class MasterProcess:
+class MasterProcess(anyio.AsyncContextManagerMixin):
     """A master that runs in its own process.
 
     Use ``async with MasterProcess(options) as master: await master.ready()``. Raises InvalidConfig,
@@ -138,13 +138,6 @@ class MasterProcess:
         self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
         self._wiring: PodNetwork
-
-    async def __aenter__(self) -> "MasterProcess":
-        self._life = self._live()
-        return await self._life.__aenter__()
-
-    async def __aexit__(self, *error: Any) -> bool | None:
-        return await self._life.__aexit__(*error)
 
     @property
     def cluster(self) -> int:
@@ -213,7 +206,7 @@ class MasterProcess:
     # How it is built.
 
     @asynccontextmanager
-    async def _live(self) -> AsyncIterator["MasterProcess"]:
+    async def __asynccontextmanager__(self) -> AsyncIterator[Self]:
         options = self.options
         pki, name = options.pki, options.name
         self._keys, tls = pki.keys(name), pki.tls(name)

@@ -9,7 +9,7 @@ import os
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
+from typing import Self
 
 import anyio
 import attrs
@@ -72,7 +72,7 @@ class NodeOptions:
     images: Mapping[str, Image | tuple[str, ...]] = attrs.field(factory=dict, hash=False)
 
 
-class NodeProcess:
+class NodeProcess(anyio.AsyncContextManagerMixin):
     """A node that runs in its own process.
 
     Use ``async with NodeProcess(options) as node: await node.ready()``.
@@ -87,13 +87,6 @@ class NodeProcess:
         self.network: TcpNetwork
         self.client: Client
         self._machine: Machine
-
-    async def __aenter__(self) -> "NodeProcess":
-        self._life = self._live()
-        return await self._life.__aenter__()
-
-    async def __aexit__(self, *error: Any) -> bool | None:
-        return await self._life.__aexit__(*error)
 
     async def ready(self) -> None:
         """Wait until the cluster says that this node is Ready."""
@@ -117,7 +110,7 @@ class NodeProcess:
         return has_condition(node, "Ready")
 
     @asynccontextmanager
-    async def _live(self) -> AsyncIterator["NodeProcess"]:
+    async def __asynccontextmanager__(self) -> AsyncIterator[Self]:
         options = self.options
         incarnation = int.from_bytes(os.urandom(4)) >> 1
         seed = int.from_bytes(os.urandom(8))
