@@ -18,7 +18,7 @@ from kube_actors.cluster import (
     NotReady,
     Timings,
 )
-from kube_actors.cluster.addresses import reclaim_block
+from kube_actors.cluster.addresses import hold_block
 from tests.cluster.leftovers import nothing_left, traces
 from tests.polling import NotYet, eventually, turns
 
@@ -294,7 +294,7 @@ async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path
             made = await cluster.client.create(service(f"s{len(plans)}"))
             plans.append(made["spec"]["clusterIP"].split(".")[:2])
     assert plans[0] == plans[1]
-    with contextlib.closing(reclaim_block(int(plans[0][1]))):
+    with contextlib.closing(hold_block(int(plans[0][1]))):
         async with Cluster(masters=1, nodes=1, data_dir=tmp_path, timings=QUICK) as cluster:
             moved = (await cluster.client.get("services", "s0", "default"))["spec"]["clusterIP"]
             assert moved.split(".")[:2] == cluster.wiring.plan.services.split(".")[:2] != plans[0]

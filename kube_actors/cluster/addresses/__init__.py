@@ -19,8 +19,8 @@ from kube_actors.cluster.addresses.plan import (
     BlockClaim,
     NoFreeBlock,
     claim_block,
+    hold_block,
     real_plan,
-    reclaim_block,
 )
 from kube_actors.cluster.addresses.wiring import PodNetwork, open_pod_network
 
@@ -38,7 +38,7 @@ __all__ = [
     "dns_sockets",
     "pods_dns",
     "real_plan",
-    "reclaim_block",
+    "hold_block",
     "run_api_endpoint",
     "shared_socket",
     "open_pod_network",

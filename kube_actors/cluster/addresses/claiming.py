@@ -10,10 +10,9 @@ from kube_actors.cluster.addresses.plan import (
     SIMULATED_PLAN,
     AddressPlan,
     BlockClaim,
-    NoFreeBlock,
     claim_block,
+    hold_block,
     real_plan,
-    reclaim_block,
 )
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.directory import read_stored_number, store_number
@@ -76,8 +75,8 @@ def _claim(kept: int | None, seed: int) -> BlockClaim:
     """
     if kept is not None:
         try:
-            return reclaim_block(kept)
-        except NoFreeBlock:
+            return hold_block(kept)
+        except OSError:
             logger.warning(
                 "another cluster holds 127.%d.0.0/16: the stored Services get new addresses", kept
             )

@@ -110,7 +110,7 @@ def claim_block(start: int = 0) -> BlockClaim:
     last: OSError | None = None
     for offset in range(span):
         try:
-            return _hold(FIRST_BLOCK + (start + offset) % span)
+            return hold_block(FIRST_BLOCK + (start + offset) % span)
         except OSError as error:
             last = error
     raise NoFreeBlock(
@@ -119,24 +119,11 @@ def claim_block(start: int = 0) -> BlockClaim:
     )
 
 
-def reclaim_block(block: int) -> BlockClaim:
-    """Reserve the loopback range 127.BLOCK.0.0/16 again, since stored Services have IPs in it.
-
-    Raises NoFreeBlock if another cluster is using it.
-    """
-    try:
-        return _hold(block)
-    except OSError as error:
-        raise NoFreeBlock(
-            f"the stored Services have addresses in 127.{block}.0.0/16, which another running "
-            f"cluster holds ({error.strerror}): stop that one first"
-        ) from None
-
-
-def _hold(block: int) -> BlockClaim:
-    """Bind an unlistened TCP socket on a high port of the block's last address.
+def hold_block(block: int) -> BlockClaim:
+    """Reserve 127.BLOCK.0.0/16 with an unlistened TCP socket on its last address.
 
     The kernel refuses a second one and frees it when the holder dies, however it dies.
+    Raises OSError.
     """
     holder = close_on_fork(socket.socket(socket.AF_INET, socket.SOCK_STREAM))
     try:
