@@ -15,6 +15,7 @@ from anyio.abc import TaskGroup
 from kube_actors.api import with_port
 from kube_actors.client import EventRecorder
 from kube_actors.proxy.balancer import Balancer
+from kube_actors.proxy.forwarding import Forwarding
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 from kube_actors.proxy.tcp import serve_tcp
@@ -101,7 +102,7 @@ class Frontends:
         def route() -> Route | None:
             return self._routes.get(frontend)
 
-        def bound(error: OSError | None) -> None:
+        def report(error: OSError | None) -> None:
             known = self._routes.get(frontend)
             # A frontend that was removed and re-added has a new task with its own outcome.
             current = self._scopes.get(frontend) is scope
@@ -111,29 +112,14 @@ class Frontends:
                 self._refused(frontend, known, error)
 
         if frontend.protocol == "SCTP":
-            bound(OSError('SCTP is supported only between pods, with the network "namespaces"'))
+            report(OSError('SCTP is supported only between pods, with the network "namespaces"'))
             return
-        balancer = Balancer(self._random)
+        forwarding = Forwarding(route, Balancer(self._random), self._clock, self._limits)
         if frontend.protocol == "UDP":
             with scope:
-                await serve_udp(
-                    frontend,
-                    route,
-                    balancer,
-                    limits=self._limits,
-                    clock=self._clock,
-                    bound=bound,
-                )
+                report(await serve_udp(frontend, forwarding))
             return
         async with anyio.create_task_group() as connections:
             with scope:
-                await serve_tcp(
-                    frontend,
-                    route,
-                    balancer,
-                    connections,
-                    limits=self._limits,
-                    clock=self._clock,
-                    bound=bound,
-                )
+                report(await serve_tcp(frontend, forwarding, connections))
             connections.cancel_scope.deadline = anyio.current_time() + self._limits.drain_s

@@ -9,7 +9,7 @@ so that no client mistakes a partial response for a complete one.
 import logging
 import socket
 import struct
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 import anyio
@@ -19,6 +19,7 @@ from kube_actors.actor import Actor
 from kube_actors.actor.tcp import listen_tcp, rate_limited, serve_streams
 from kube_actors.outbound import connect_tcp
 from kube_actors.proxy.balancer import Balancer
+from kube_actors.proxy.forwarding import Forwarding
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 
@@ -29,32 +30,24 @@ logger = logging.getLogger(__name__)
 
 
 async def serve_tcp(
-    frontend: Frontend,
-    route: Callable[[], Route | None],
-    balancer: Balancer,
-    connections: TaskGroup,
-    *,
-    limits: Limits,
-    clock: Callable[[], float],
-    bound: Callable[[OSError | None], None],
-) -> None:
+    frontend: Frontend, forwarding: Forwarding, connections: TaskGroup
+) -> OSError | None:
     """Accept TCP connections at one Service address and proxy them to backends, until cancelled.
 
     The connections run in the task group ``connections``, so they outlive this function. Every
     node's proxy binds the same virtual address with SO_REUSEPORT, and the kernel spreads new
-    connections among them. ``bound`` is called once, with None or the bind error.
+    connections among them. Returns the error if the address cannot be bound.
     """
     try:
         listener = await listen_tcp(
             frontend.address, frontend.port, reuse_port=True, backlog=BACKLOG
         )
     except OSError as error:
-        bound(error)
-        return
-    bound(None)
+        return error
     async with listener:
         raw = listener.extra(SocketAttribute.raw_socket)
-        await _accept_all(raw, route, balancer, connections, limits, clock)
+        await _accept_all(raw, forwarding, connections)
+    return None
 
 
 async def run_host_ports(actor: Actor, listeners: Mapping[int, socket.socket]) -> None:
@@ -62,17 +55,12 @@ async def run_host_ports(actor: Actor, listeners: Mapping[int, socket.socket]) -
     async with anyio.create_task_group() as tasks:
         for port, listener in listeners.items():
             route = partial(Route, "host", "", (("127.0.0.1", port),))
-            balancer, clock = Balancer(actor.random), actor.clock.monotonic
-            tasks.start_soon(_accept_all, listener, route, balancer, tasks, Limits(), clock)
+            forwarding = Forwarding(route, Balancer(actor.random), actor.clock.monotonic, Limits())
+            tasks.start_soon(_accept_all, listener, forwarding, tasks)
 
 
 async def _accept_all(
-    listener: socket.socket,
-    route: Callable[[], Route | None],
-    balancer: Balancer,
-    connections: TaskGroup,
-    limits: Limits,
-    clock: Callable[[], float],
+    listener: socket.socket, forwarding: Forwarding, connections: TaskGroup
 ) -> None:
     address, port = listener.getsockname()[:2]
 
@@ -82,30 +70,24 @@ async def _accept_all(
 
     async def handle(client: ByteStream) -> None:
         try:
-            current = route()
-            if current is None or not await _carry(client, current, balancer, limits, clock):
+            current = forwarding.route()
+            if current is None or not await _carry(client, current, forwarding):
                 _reset(client)
         except BaseException:
             _reset(client)
             raise
 
-    await serve_streams(listener, handle, connections, limits.connections_max, trouble)
+    await serve_streams(listener, handle, connections, forwarding.limits.connections_max, trouble)
 
 
-async def _carry(
-    client: ByteStream,
-    route: Route,
-    balancer: Balancer,
-    limits: Limits,
-    clock: Callable[[], float],
-) -> bool:
+async def _carry(client: ByteStream, route: Route, forwarding: Forwarding) -> bool:
     """Relay one connection; return False if no backend accepted it or it broke."""
     peer = str(client.extra(SocketAttribute.remote_address)[0])
-    for backend in balancer.order(route, peer, clock()):
-        upstream = await _connect(backend, limits.connect_timeout_s)
+    for backend in forwarding.balancer.order(route, peer, forwarding.clock()):
+        upstream = await _connect(backend, forwarding.limits.connect_timeout_s)
         if upstream is None:
             continue
-        balancer.used(route, peer, backend, clock())
+        forwarding.balancer.used(route, peer, backend, forwarding.clock())
         whole = False
         try:
             whole = await splice(client, upstream)

@@ -6,7 +6,6 @@ connection to drain. The number of sessions is bounded; the longest idle is evic
 
 import os
 from collections import OrderedDict
-from collections.abc import Callable
 from socket import socket as raw_socket
 
 import anyio
@@ -14,8 +13,8 @@ from anyio.abc import ConnectedUDPSocket, SocketAttribute, TaskGroup, UDPSocket
 
 from kube_actors.actor.tcp import bind_shared_udp
 from kube_actors.outbound import connect_udp
-from kube_actors.proxy.balancer import Backend, Balancer
-from kube_actors.proxy.limits import Limits
+from kube_actors.proxy.balancer import Backend
+from kube_actors.proxy.forwarding import Forwarding
 from kube_actors.proxy.routing import Frontend, Route
 
 Client = tuple[str, int]
@@ -28,36 +27,26 @@ class _Session:
         self.used_s = anyio.current_time()
 
 
-async def serve_udp(
-    frontend: Frontend,
-    route: Callable[[], Route | None],
-    balancer: Balancer,
-    *,
-    limits: Limits,
-    clock: Callable[[], float],
-    bound: Callable[[OSError | None], None],
-) -> None:
+async def serve_udp(frontend: Frontend, forwarding: Forwarding) -> OSError | None:
     """Proxy UDP datagrams between one Service address and its backends, until cancelled.
 
-    The callback ``bound`` is called once: with None if the socket was bound, or with the error.
+    Returns the error if the address cannot be bound.
     """
     try:
         socket = await bind_shared_udp(frontend.address, frontend.port)
     except OSError as error:
-        bound(error)
-        return
-    bound(None)
+        return error
     sessions: OrderedDict[Client, _Session] = OrderedDict()
     async with socket, anyio.create_task_group() as tasks:
-        tasks.start_soon(_expire, sessions, limits.session_idle_s)
+        tasks.start_soon(_expire, sessions, forwarding.limits.session_idle_s)
         try:
             async for packet, client in socket:
-                current = route()
+                current = forwarding.route()
                 if current is None:
                     continue
-                while len(sessions) >= limits.sessions_max and client not in sessions:
+                while len(sessions) >= forwarding.limits.sessions_max and client not in sessions:
                     await _end(sessions, next(iter(sessions)))
-                session = await _session(socket, sessions, client, current, balancer, clock, tasks)
+                session = await _session(socket, sessions, client, current, forwarding, tasks)
                 if session is not None:
                     session.used_s = anyio.current_time()
                     try:
@@ -69,6 +58,7 @@ async def serve_udp(
                 for client in list(sessions):
                     await _end(sessions, client)
             tasks.cancel_scope.cancel()
+    return None
 
 
 async def _session(
@@ -76,8 +66,7 @@ async def _session(
     sessions: "OrderedDict[Client, _Session]",
     client: Client,
     route: Route,
-    balancer: Balancer,
-    clock: Callable[[], float],
+    forwarding: Forwarding,
     tasks: TaskGroup,
 ) -> _Session | None:
     known = sessions.get(client)
@@ -86,7 +75,7 @@ async def _session(
             sessions.move_to_end(client)
             return known
         await _end(sessions, client)
-    order = balancer.order(route, client[0], clock())
+    order = forwarding.balancer.order(route, client[0], forwarding.clock())
     if not order:
         return None
     host, port = order[0]
@@ -94,7 +83,7 @@ async def _session(
         upstream = await connect_udp(host, port)
     except OSError:
         return None
-    balancer.used(route, client[0], order[0], clock())
+    forwarding.balancer.used(route, client[0], order[0], forwarding.clock())
     session = sessions[client] = _Session(order[0], upstream)
     tasks.start_soon(_answers, socket, sessions, client, session)
     return session
