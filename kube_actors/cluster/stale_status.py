@@ -6,7 +6,7 @@ After a restart, the store still has the last run's statuses until each controll
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from kube_actors.api import Object
+from kube_actors.api import Object, has_condition
 from kube_actors.api.selectors import from_label_selector
 
 _REPLICAS = ("readyReplicas", "availableReplicas")
@@ -37,8 +37,7 @@ WRITERS = {
 
 def is_ready(obj: Object) -> bool:
     """Check whether a Pod or Node has the condition Ready."""
-    conditions = (obj.get("status") or {}).get("conditions") or ()
-    return any((entry["type"], entry["status"]) == ("Ready", "True") for entry in conditions)
+    return has_condition(obj, "Ready")
 
 
 def overstated(objects: Mapping[str, Sequence[Object]]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.tcp import is_loopback, listen_tcp
+from kube_actors.api import with_port
 from kube_actors.cluster.config import InvalidConfig
 
 INSECURE = "--etcd-insecure-admit-every-local-process"
@@ -95,9 +96,8 @@ class EtcdListen:
         """The endpoint's URL, as shown to the user and as passed to ``etcdctl --endpoints``."""
         if self.path:
             return f"unix://{self.path}"
-        host = self.advertised or self.host
-        host = f"[{host}]" if ":" in host else host
-        return f"{'https' if self.secure else 'http'}://{host}:{self.port}"
+        place = with_port(self.advertised or self.host, self.port)
+        return f"{'https' if self.secure else 'http'}://{place}"
 
     async def open(self) -> tuple[Any, "EtcdListen"]:
         """Open the listening socket, and return it together with this address and its actual port.

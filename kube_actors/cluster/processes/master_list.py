@@ -6,12 +6,12 @@ removed member must still be notified of its removal.
 """
 
 from collections.abc import Callable, Sequence
-from urllib.parse import urlunsplit
 
 import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorError
+from kube_actors.api import with_port
 from kube_actors.cluster.config import InvalidConfig
 from kube_actors.cluster.processes.discovery import MasterAddress
 from kube_actors.cluster.processes.join import Endpoint, Join, parse_endpoint
@@ -53,9 +53,7 @@ class MasterList:
     async def follow(self, actor: Actor, endpoint: Endpoint, client_urls: Sequence[str]) -> None:
         """Poll the local member for the membership, and publish this master's name and URLs."""
         address = f"store/{self.number}"
-        host, port = endpoint
-        shown = f"[{host}]" if ":" in host else host
-        peer_urls = (urlunsplit(("https", f"{shown}:{port}", "", "", "")),)
+        peer_urls = (f"https://{with_port(*endpoint)}",)
         while True:
             try:
                 answer = await actor.call(address, ListMembers(serializable=True), timeout_s=ASK_S)

@@ -471,8 +471,7 @@ class PodWorker:
                 entry.gone = True
                 return True
         except ActorError:
-            self._queue.enqueue_at(entry, entry.finish_at)
-            return False
+            pass
         else:
             # Finalizers may delay deletion indefinitely; the informer reports when it happens.
             entry.finish_at = now + HELD_S

@@ -26,7 +26,7 @@ from kube_actors.client import (
 )
 from kube_actors.node.pods import PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, LogQuery, SandboxState
-from kube_actors.node.serving.session_server import SessionServer, not_found
+from kube_actors.node.serving.session_server import SessionServer, not_found, stop_when_unread
 from kube_actors.node.serving.stored_logs import stored_logs
 from kube_actors.node.serving.usage import UsageMeter
 
@@ -96,7 +96,7 @@ class LogServer:
                 anyio.create_task_group() as tasks,
                 aclosing(read(query)) as chunks,
             ):
-                tasks.start_soon(self._stop_when_unread, delivery, tasks.cancel_scope)
+                tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
                 with suppress(anyio.BrokenResourceError):
                     async for chunk in chunks:
                         await writer.send(LogChunk(Blob(chunk)))
@@ -106,11 +106,6 @@ class LogServer:
             writer.close(refusal)
         finally:
             self._streams -= 1
-
-    async def _stop_when_unread(self, delivery: Delivery, scope: anyio.CancelScope) -> None:
-        """Cancel a log stream when its client disconnects, even if no more output arrives."""
-        await delivery.wait_cancelled()
-        scope.cancel()
 
     def _find_running(self, request: OpenSession) -> str:
         """Return the container's ID, or for port-forward the pod's UID. Raises KubeletRefused."""

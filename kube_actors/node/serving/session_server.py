@@ -82,7 +82,7 @@ class SessionServer:
         async with anyio.create_task_group() as tasks:
             self._held[key] = _Held(session, tasks)
             try:
-                tasks.start_soon(_stop_when_unread, delivery, tasks.cancel_scope)
+                tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
                 await _tell(session, delivery.open(), request, self._opened)
                 tasks.cancel_scope.cancel()
             finally:
@@ -136,7 +136,8 @@ async def _write(session: Session, delivery: Delivery, message: SessionInput) ->
         writer.close(_OVER)
 
 
-async def _stop_when_unread(delivery: Delivery, scope: anyio.CancelScope) -> None:
+async def stop_when_unread(delivery: Delivery, scope: anyio.CancelScope) -> None:
+    """Cancel ``scope`` once the reader of a stream has left."""
     await delivery.wait_cancelled()
     scope.cancel()
 

@@ -76,8 +76,7 @@ class CriContainer:
         message = message[:_WORDS_MAX] or self.volumes.termination_message()
         if not message and code and self.config.message_from_log:
             message = last_words(self)
-        # The engine's reason stays, even if it is empty.
-        self.status = evolve(self.status.exited(code, now, reason, message), reason=reason)
+        self.status = self.status.exited(code, now, reason, message)
 
     async def rotate(self, engine: Engine) -> None:
         """Rotate the container's log file if it has exceeded the size limit."""

@@ -313,7 +313,6 @@ class CriRuntime(BaseRuntime[CriPod]):
         self, container_id: str, now: float, exit_code: int = 1, reason: str = ""
     ) -> None:
         """Fault injection: kill a running container, and report this exit code and reason."""
-        reason = reason or ("Error" if exit_code else "Completed")
         self._containers[container_id].faked_exit = (exit_code, reason)
         self._stop(container_id, 0.0)
 
