@@ -25,6 +25,8 @@ MOVED_MODULES: Final = {
     "simulation.delta_debugging": "delta_debugging",
     "simulation.entry_point": "cluster.entry_point",
     "simulation.evidence": "faults.evidence",
+    "simulation.guest": "simulation.ambient",
+    "simulation.guest.loop": "simulation.ambient.guest_loop",
     "simulation.harness": "selftest.harness",
     "simulation.linearizability": "checkers.linearizability",
     "simulation.logs": "campaign.logs",

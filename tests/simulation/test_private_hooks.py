@@ -52,7 +52,13 @@ def test_a_missing_function_is_not_left_unpatched(monkeypatch) -> None:
 
 def test_the_tables_list_every_private_name_that_the_loops_use() -> None:
     root = Path(private_hooks.__file__).parent
-    files = ["determinism", "virtual_time", "guest/loop", "ambient/loops", "ambient/environment"]
+    files = [
+        "determinism",
+        "virtual_time",
+        "ambient/guest_loop",
+        "ambient/loops",
+        "ambient/environment",
+    ]
     source = "".join((root / f"{name}.py").read_text() for name in files)
     used = set(re.findall(r'(?:\.|"|def )(_[a-z]\w*)', source))
     used -= {"_call", "_errors", "_getframe", "_scope", "_stop"}  # Namesakes.

@@ -91,12 +91,14 @@ class Listener(_Waitable):
         return Stream(self.socket.accept())
 
 
-def listen(host: Host, port: int, *, ip: str = "", plaintext: bool = False) -> Listener:
+def listen(
+    host: Host, port: int, *, ip: str = "", backlog: int = BACKLOG_MAX, plaintext: bool = False
+) -> Listener:
     """Listen on all of a host's IPv4 addresses, or with the ``ip`` "::" on all. Raises OSError."""
     socket = host.stream()
     socket.plaintext = plaintext
     socket.bind((ip, port))
-    socket.listen(BACKLOG_MAX)
+    socket.listen(backlog)
     return Listener(socket)
 
 
