@@ -14,6 +14,7 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
+from kube_actors.node.name_files import hostname_of, names_of
 from kube_actors.node.pods import OWN_HOST_PATHS, PodCondition, PodFaults
 from kube_actors.node.registration import HEARTBEAT_SLOTS
 from kube_actors.node.runtimes import ContainerRuntime, Script, SimulatedRuntime, Stage
@@ -41,6 +42,8 @@ __all__ = [
     "SimulatedRuntime",
     "Stage",
     "Threshold",
+    "hostname_of",
+    "names_of",
     "read_soft_thresholds",
     "read_thresholds",
     "run_kubelet",

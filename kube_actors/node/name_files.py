@@ -25,11 +25,11 @@ def hostname_of(pod: Object, domain: str, node: str) -> str:
     spec = pod["spec"]
     if spec.get("hostNetwork") and not spec.get("hostnameOverride"):
         return node
-    short, full = _names(pod, domain)
+    short, full = names_of(pod, domain)
     return full if full and spec.get("setHostnameAsFQDN") else short
 
 
-def _names(pod: Object, domain: str) -> tuple[str, str]:
+def names_of(pod: Object, domain: str) -> tuple[str, str]:
     """Return the pod's short hostname and its FQDN, which is "" without a ``subdomain``."""
     spec, meta = pod["spec"], pod["metadata"]
     asked = spec.get("hostnameOverride") or spec.get("hostname") or meta["name"]
@@ -45,7 +45,7 @@ def hosts_file(pod: Object, ip: str, domain: str, host: str, dual_stack: bool = 
     if spec.get("hostNetwork"):
         text = f"# Kubernetes-managed hosts file (host network).\n{host}"
     else:
-        short, full = _names(pod, domain)
+        short, full = names_of(pod, domain)
         names = f"{full}\t{short}" if full else short
         text = f"# Kubernetes-managed hosts file.\n{_LOCAL}"
         text += "".join(f"{each}\t{names}\n" for each in stacked(ip, dual_stack))

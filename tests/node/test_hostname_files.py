@@ -1,8 +1,11 @@
 """What pods are told about their own names."""
 
 from typing import Any
+from unittest.mock import Mock
 
+from kube_actors.cluster.programs.hosts import ClusterHost
 from kube_actors.node.name_files import hostname_of, hosts_file
+from kube_actors.simulation.network import Network
 
 DOMAIN = "cluster.local"
 
@@ -22,6 +25,8 @@ def test_a_pod_is_called_as_its_spec_says() -> None:
         ({"hostname": "a" * 62 + "-b"}, "a" * 62),
     ):
         assert hostname_of(pod(**spec), DOMAIN, "node-1") == expected
+        simulated = ClusterHost(Network(Mock()), "10.1.0.2", "a", pod(nodeName="node-1", **spec))
+        assert simulated.name == expected
 
 
 def test_the_hosts_file_has_the_pods_names_and_its_aliases() -> None:

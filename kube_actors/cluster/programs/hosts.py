@@ -7,7 +7,8 @@ from attrs import define
 
 from kube_actors.actor import Address
 from kube_actors.api import Object, containers_of
-from kube_actors.cluster.programs.names import hostname_of, hosts_file, search_path
+from kube_actors.cluster.programs.names import DOMAIN, hosts_file, search_path
+from kube_actors.node import hostname_of
 from kube_actors.proxy import Balancer, Frontend, Route, ServiceResolver, draw_lag_s
 from kube_actors.simulation.network import Endpoint, Host, Network
 
@@ -22,7 +23,8 @@ class ClusterHost(Host):
     """
 
     def __init__(self, network: Network, ip: str, address: str, pod: Object | None = None) -> None:
-        super().__init__(network, ip, hostname_of(pod) if pod else "")
+        name = hostname_of(pod, DOMAIN, pod["spec"].get("nodeName", "")) if pod else ""
+        super().__init__(network, ip, name)
         self.address, self.pod = Address(address), pod
         self.node: NodeHost | None = None
         self.searches, self.aliases = search_path(pod), hosts_file(pod, ip) if pod else {}

@@ -8,6 +8,7 @@ from typing import Final
 from kube_actors.api import Object
 from kube_actors.cluster.programs.objects import STAND_IN, NetworkObjects
 from kube_actors.dns import Zone
+from kube_actors.node import names_of
 from kube_actors.simulation.network import OutsideName
 
 DOMAIN: Final = "cluster.local"
@@ -17,16 +18,11 @@ class NoReadyEndpoints(socket.gaierror, ConnectionRefusedError):
     """A headless Service has no address. ``HttpClient`` promises a refusal for any such Service."""
 
 
-def hostname_of(pod: Object) -> str:
-    """Return a pod's own host name."""
-    return str(pod["spec"].get("hostname") or pod["metadata"]["name"])
-
-
 def hosts_file(pod: Object, ip: str) -> dict[str, list[str]]:
     """Return the addresses that a pod knows without DNS: its full name's, and ``hostAliases``."""
     spec, found = pod["spec"], dict[str, list[str]]()
-    if subdomain := spec.get("subdomain"):
-        found[f"{hostname_of(pod)}.{subdomain}.{pod['metadata']['namespace']}.svc.{DOMAIN}"] = [ip]
+    if full_name := names_of(pod, DOMAIN)[1]:
+        found[full_name] = [ip]
     for alias in spec.get("hostAliases") or ():
         for name in alias.get("hostnames") or ():
             found.setdefault(name, []).append(alias["ip"])

@@ -115,10 +115,10 @@ def replicaset_record(obj: Object) -> ReplicaSetRecord:
     )
 
 
-def _siblings(view: View, replicaset: ReplicaSetRecord) -> Sequence[ReplicaSetRecord]:
+def _siblings(kind: str, view: View, replicaset: ReplicaSetRecord) -> Sequence[ReplicaSetRecord]:
     if not replicaset.owner_uid:
         return (replicaset,)
-    return view.indexed("replicasets", "owner_uid", replicaset.owner_uid)
+    return view.indexed(kind, "owner_uid", replicaset.owner_uid)
 
 
 def _gather(kind: str, view: View, key: Key) -> ReplicaSetState | None:
@@ -132,7 +132,7 @@ def _gather(kind: str, view: View, key: Key) -> ReplicaSetState | None:
     related: dict[str, int] = {}
     active = sum(1 for pod in owned if pod.active)
     if active > replicaset.replicas:
-        for sibling in _siblings(view, replicaset):
+        for sibling in _siblings(kind, view, replicaset):
             for pod in view.indexed("pods", "owner_uid", sibling.uid):
                 if pod.active and pod.node:
                     related[pod.node] = related.get(pod.node, 0) + 1

@@ -5,9 +5,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.node.runtimes import LogQuery
+from kube_actors.node.runtimes import ContainerState, ContainerStatus, LogQuery
 from kube_actors.node.runtimes.process import log_files
-from kube_actors.node.runtimes.process.log_files import LogFile, parse_line, read_log
+from kube_actors.node.runtimes.process.log_files import LogFile, last_words, parse_line, read_log
+from kube_actors.node.runtimes.simulated.log import log_lines
 from tests.store.member.test_resource_exhaustion import no_descriptors
 
 NOW = 1_800_000_000.5
@@ -103,3 +104,15 @@ async def test_output_survives_a_shortage_of_descriptors(tmp_path: Path) -> None
         log.write("stdout", b"one\n")
     log.write("stdout", b"two\n")
     assert await text(log) == b"one\ntwo\n"
+
+
+def test_termination_message_skips_a_line_that_a_power_cut_damaged(tmp_path):
+    log = LogFile(tmp_path / "0.log", lambda: NOW)
+    log.path.write_bytes(b"2027-01\n")
+    log.write("stdout", b"bye\n")
+    assert last_words(log) == "bye\n"
+
+
+def test_scripted_log_stops_at_limit_bytes():
+    run = ContainerStatus("id", "uid", "c", 0, ContainerState.RUNNING, "web", "", NOW, NOW)
+    assert log_lines(run, LogQuery(limit_bytes=13)) == [b"simulated web"]

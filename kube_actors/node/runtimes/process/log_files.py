@@ -202,7 +202,9 @@ def last_words(log: Log) -> str:
         lines = _read_lines(log.path, offset)[1][bool(offset) :]
     except OSError:
         return ""
-    return b"".join(map(_Renderer(LogQuery()).render, lines[-80:]))[-2048:].decode(errors="replace")
+    render = _Renderer(LogQuery())
+    intact = filter(render.selects, lines[-80:])
+    return b"".join(map(render.render, intact))[-2048:].decode(errors="replace")
 
 
 def _chunks(lines: deque[bytes], render: _Renderer) -> Iterator[bytes]:

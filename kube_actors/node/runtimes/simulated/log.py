@@ -15,4 +15,5 @@ def log_lines(run: ContainerStatus, query: LogQuery) -> list[bytes]:
         for at, text in said
         if at and at >= query.since
     ]
-    return lines[max(0, len(lines) - query.tail_lines) :] if query.tail_lines >= 0 else lines
+    kept = lines[max(0, len(lines) - query.tail_lines) :] if query.tail_lines >= 0 else lines
+    return b"".join(kept)[: query.limit_bytes].splitlines(True) if query.limit_bytes >= 0 else kept
