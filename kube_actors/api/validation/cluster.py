@@ -146,14 +146,6 @@ def runtime_class(obj: Tree) -> Causes:
         yield Cause.duplicate(f"scheduling.tolerations[{index}]", tolerated[index])
 
 
-def runtime_class_update(new: Tree, old: Tree) -> Causes:
-    """Validate a RuntimeClass update: the handler is immutable.
-
-    Source: Kubernetes' ``ValidateRuntimeClassUpdate``.
-    """
-    yield from unchanged(new.get("handler"), old.get("handler"), "handler")
-
-
 def binding(obj: Tree) -> Causes:
     """Validate a Binding, whose target must be a Node with a name."""
     target = obj.get("target") or {}

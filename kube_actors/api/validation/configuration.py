@@ -52,11 +52,15 @@ def config_map_update(new: Tree, old: Tree) -> Causes:
 
     Source: Kubernetes' ``ValidateConfigMapUpdate``.
     """
+    return _sealed(new, old, "data", "binaryData")
+
+
+def _sealed(new: Tree, old: Tree, *keys: str) -> Causes:
     if not old.get("immutable"):
         return
     if not new.get("immutable"):
         yield Cause.forbidden("immutable", _SEALED)
-    for key in ("data", "binaryData"):
+    for key in keys:
         if (new.get(key) or {}) != (old.get(key) or {}):
             yield Cause.forbidden(key, _SEALED)
 
@@ -99,9 +103,4 @@ def secret_update(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidateSecretUpdate``.
     """
     yield from unchanged(new.get("type"), old.get("type"), "type")
-    if not old.get("immutable"):
-        return
-    if not new.get("immutable"):
-        yield Cause.forbidden("immutable", _SEALED)
-    if (new.get("data") or {}) != (old.get("data") or {}):
-        yield Cause.forbidden("data", _SEALED)
+    yield from _sealed(new, old, "data")

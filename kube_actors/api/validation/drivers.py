@@ -42,15 +42,6 @@ def csi_driver(obj: Tree) -> Causes:
         yield Cause.invalid("spec.nodeAllocatableUpdatePeriodSeconds", period_s, detail)
 
 
-def csi_driver_update(new: Tree, old: Tree) -> Causes:
-    """Validate a CSIDriver update: attachRequired and volumeLifecycleModes are immutable.
-
-    Source: Kubernetes' ``ValidateCSIDriverUpdate``.
-    """
-    for key in ("attachRequired", "volumeLifecycleModes"):
-        yield from unchanged(spec_of(new).get(key), spec_of(old).get(key), f"spec.{key}")
-
-
 def csi_node(obj: Tree) -> Causes:
     """Validate a CSINode (``ValidateCSINode``): each driver needs a node ID and a unique name."""
     seen: set[str] = set()
@@ -89,15 +80,6 @@ def storage_capacity(obj: Tree) -> Causes:
     for key in ("capacity", "maximumVolumeSize"):
         if obj.get(key) is not None:
             yield from quantity(obj[key], key)
-
-
-def storage_capacity_update(new: Tree, old: Tree) -> Causes:
-    """Validate a CSIStorageCapacity update: the topology and storage class are immutable.
-
-    Source: Kubernetes' ``ValidateCSIStorageCapacityUpdate``.
-    """
-    for key in ("nodeTopology", "storageClassName"):
-        yield from unchanged(new.get(key), old.get(key), key)
 
 
 def attachment(obj: Tree) -> Causes:

@@ -1,6 +1,6 @@
 """Validation of numbers, quantities, names and lists that many kinds have in common."""
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
 from kube_actors.api import names
@@ -168,3 +168,20 @@ def unchanged(new: Any, old: Any, path: str, detail: str = "field is immutable")
     """Reject a changed immutable field, showing its new value (``ValidateImmutableField``)."""
     if new != old:
         yield Cause.invalid(path, new, detail)
+
+
+def immutable(*paths: str, unset: Any = None) -> Callable[[Tree, Tree], Causes]:
+    """Build an update check that rejects changes to the fields at these dotted paths.
+
+    A missing field has the value ``unset``.
+    """
+    fields = [(path, path.split(".")) for path in paths]
+
+    def check(new: Tree, old: Tree) -> Causes:
+        for path, (*parents, key) in fields:
+            after, before = new, old
+            for parent in parents:
+                after, before = after.get(parent) or {}, before.get(parent) or {}
+            yield from unchanged(after.get(key, unset), before.get(key, unset), path)
+
+    return check

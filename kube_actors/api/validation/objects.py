@@ -38,6 +38,7 @@ from kube_actors.api.validation.metadata import (
     metadata_on_update,
 )
 from kube_actors.api.validation.networking import addresses, ingresses, policies, services
+from kube_actors.api.validation.numbers import immutable
 from kube_actors.api.validation.pods import pods
 from kube_actors.api.validation.pods import updates as pod_updates
 
@@ -113,6 +114,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
 }
 
 # Update checks, mainly for immutable fields. Kinds that need only ``_CHECKS`` are omitted.
+# Source: Kubernetes' ``Validate<Kind>Update``.
 _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("", "ConfigMap"): configuration.config_map_update,
     ("", "Node"): cluster.node_update,
@@ -123,27 +125,29 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("", "Secret"): configuration.secret_update,
     ("", "Service"): services.service_update,
     ("apiextensions.k8s.io", "CustomResourceDefinition"): definition_update,
-    ("apps", "ControllerRevision"): workloads.controller_revision_update,
-    ("apps", "DaemonSet"): workloads.same_selector,
-    ("apps", "Deployment"): workloads.same_selector,
-    ("apps", "ReplicaSet"): workloads.same_selector,
+    ("apps", "ControllerRevision"): immutable("data"),
+    ("apps", "DaemonSet"): immutable("spec.selector"),
+    ("apps", "Deployment"): immutable("spec.selector"),
+    ("apps", "ReplicaSet"): immutable("spec.selector"),
     ("apps", "StatefulSet"): workloads.stateful_set_update,
     ("batch", "Job"): batch.job_update,
-    ("certificates.k8s.io", "ClusterTrustBundle"): certificates.trust_bundle_update,
-    ("discovery.k8s.io", "EndpointSlice"): services.endpoint_slice_update,
-    ("networking.k8s.io", "IPAddress"): addresses.ip_address_update,
-    ("networking.k8s.io", "IngressClass"): ingresses.ingress_class_update,
-    ("networking.k8s.io", "ServiceCIDR"): addresses.service_cidr_update,
-    ("node.k8s.io", "RuntimeClass"): cluster.runtime_class_update,
+    ("certificates.k8s.io", "ClusterTrustBundle"): immutable("spec.signerName", unset=""),
+    ("discovery.k8s.io", "EndpointSlice"): immutable("addressType"),
+    ("networking.k8s.io", "IPAddress"): immutable("spec.parentRef"),
+    ("networking.k8s.io", "IngressClass"): immutable("spec.controller", unset=""),
+    ("networking.k8s.io", "ServiceCIDR"): immutable("spec.cidrs"),
+    ("node.k8s.io", "RuntimeClass"): immutable("handler"),
     ("resource.k8s.io", "ResourceClaim"): drivers.spec_update,
     ("resource.k8s.io", "ResourceClaimTemplate"): drivers.spec_update,
-    ("resource.k8s.io", "ResourceSlice"): devices.resource_slice_update,
+    ("resource.k8s.io", "ResourceSlice"): immutable(
+        "spec.pool.name", "spec.driver", "spec.nodeName"
+    ),
     (_RBAC, "ClusterRoleBinding"): access.binding_update,
     (_RBAC, "RoleBinding"): access.binding_update,
     ("scheduling.k8s.io", "PriorityClass"): cluster.priority_class_update,
-    ("storage.k8s.io", "CSIDriver"): drivers.csi_driver_update,
+    ("storage.k8s.io", "CSIDriver"): immutable("spec.attachRequired", "spec.volumeLifecycleModes"),
     ("storage.k8s.io", "CSINode"): drivers.csi_node_update,
-    ("storage.k8s.io", "CSIStorageCapacity"): drivers.storage_capacity_update,
+    ("storage.k8s.io", "CSIStorageCapacity"): immutable("nodeTopology", "storageClassName"),
     ("storage.k8s.io", "StorageClass"): storage.storage_class_update,
     ("storage.k8s.io", "VolumeAttachment"): drivers.spec_update,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,

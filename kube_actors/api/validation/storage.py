@@ -2,6 +2,7 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.quantities import parse_quantity
 from kube_actors.api.validation.numbers import (
     each_at,
@@ -122,8 +123,7 @@ def claim_update(new: Tree, old: Tree) -> Causes:
         free |= {"resources", "volumeAttributesClassName"}
     if before.get("storageClassName") is None:
         free.add("storageClassName")
-    now = {key: value for key, value in after.items() if key not in free}
-    was = {key: value for key, value in before.items() if key not in free}
+    now, was = dropped(after, *free), dropped(before, *free)
     if now != was:
         lines = differences(was, now, "spec")
         yield Cause.forbidden("spec", "\n".join([_CLAIM_FORBIDDEN, *lines]))
@@ -177,5 +177,4 @@ def storage_class_update(new: Tree, old: Tree) -> Causes:
         if new.get(key) != old.get(key):
             yield Cause.forbidden(key, f"updates to {key} are forbidden.")
     mode = new.get("volumeBindingMode")
-    if mode != old.get("volumeBindingMode"):
-        yield Cause.invalid("volumeBindingMode", mode, "field is immutable")
+    yield from unchanged(mode, old.get("volumeBindingMode"), "volumeBindingMode")

@@ -4,6 +4,7 @@ from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.validation.metadata import is_empty_selector, label_selector, selects
 from kube_actors.api.validation.numbers import (
     count_or_percent,
@@ -14,7 +15,7 @@ from kube_actors.api.validation.numbers import (
     not_negative,
     one_of,
     percent_of,
-    unchanged,
+    spec_of,
 )
 from kube_actors.api.validation.pods import claim_spec, template
 
@@ -123,12 +124,6 @@ def _deployment_strategy(strategy: Tree, path: str) -> Causes:
         detail = "may not be 0 when `maxSurge` is 0"
         yield Cause.invalid(f"{here}.maxUnavailable", unavailable, detail)
     yield from no_more_than_all(unavailable, f"{here}.maxUnavailable")
-
-
-def same_selector(new: Tree, old: Tree) -> Causes:
-    """Check that a workload's selector is unchanged."""
-    after, before = new.get("spec") or {}, old.get("spec") or {}
-    yield from unchanged(after.get("selector"), before.get("selector"), "spec.selector")
 
 
 def replica_set(obj: Tree) -> Causes:
@@ -266,12 +261,7 @@ def stateful_set_update(new: Tree, old: Tree) -> Causes:
     ``revisionHistoryLimit``, ``persistentVolumeClaimRetentionPolicy`` and ``minReadySeconds``.
     Source: Kubernetes' ``ValidateStatefulSetUpdate``.
     """
-
-    def fixed(obj: Tree) -> Tree:
-        spec = obj.get("spec") or {}
-        return {key: value for key, value in spec.items() if key not in _STATEFUL_MUTABLE}
-
-    if fixed(new) != fixed(old):
+    if dropped(spec_of(new), *_STATEFUL_MUTABLE) != dropped(spec_of(old), *_STATEFUL_MUTABLE):
         yield Cause.forbidden("spec", _STATEFUL_FORBIDDEN)
 
 
@@ -284,14 +274,6 @@ def controller_revision(obj: Tree) -> Causes:
         yield Cause.required("data", "data is mandatory")
     if obj.get("revision", 0) < 0:
         yield Cause.invalid("revision", obj["revision"], "must be greater than or equal to 0")
-
-
-def controller_revision_update(new: Tree, old: Tree) -> Causes:
-    """Validate a ControllerRevision update: the data is immutable.
-
-    Source: Kubernetes' ``ValidateControllerRevisionUpdate``.
-    """
-    yield from unchanged(new.get("data"), old.get("data"), "data")
 
 
 def scale(obj: Tree) -> Causes:

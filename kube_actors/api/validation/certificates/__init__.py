@@ -4,7 +4,6 @@ from kube_actors.api.validation.certificates.bundles import (
     anchors_of,
     bundle_projection,
     trust_bundle,
-    trust_bundle_update,
 )
 from kube_actors.api.validation.certificates.requests import signing_request
 
@@ -13,5 +12,4 @@ __all__ = [
     "bundle_projection",
     "signing_request",
     "trust_bundle",
-    "trust_bundle_update",
 ]

@@ -11,7 +11,7 @@ from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.certificates.requests import signer_name
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import required, unchanged
+from kube_actors.api.validation.numbers import required
 
 BUNDLE_BYTES_MAX = 1 << 20
 _FAULTS_MAX = 20
@@ -36,12 +36,6 @@ def trust_bundle(obj: Tree) -> Causes:
         return
     for _, fault in zip(range(_FAULTS_MAX), _anchor_faults(text), strict=False):
         yield Cause.invalid("spec.trustBundle", "<value omitted>", fault)
-
-
-def trust_bundle_update(new: Tree, old: Tree) -> Causes:
-    """Validate a ClusterTrustBundle update: ``signerName`` is immutable."""
-    now, was = (each["spec"].get("signerName", "") for each in (new, old))
-    yield from unchanged(now, was, "spec.signerName")
 
 
 def _name_faults(name: str, signer: str) -> list[str]:

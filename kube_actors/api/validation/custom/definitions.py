@@ -10,7 +10,7 @@ from kube_actors.api.conditions import is_true
 from kube_actors.api.definitions import approval, is_protected
 from kube_actors.api.validation.client_configs import client_config, review_versions
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
-from kube_actors.api.validation.numbers import one_of, unchanged
+from kube_actors.api.validation.numbers import immutable, one_of
 
 _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"
 
@@ -42,17 +42,12 @@ def definition_update(new: Tree, old: Tree) -> Causes:
 
     Source: Kubernetes' ``ValidateCustomResourceDefinitionUpdate``.
     """
-    after, before = new.get("spec") or {}, old.get("spec") or {}
+    after = new.get("spec") or {}
     established = is_true((old.get("status") or {}).get("conditions"), "Established")
     yield from _spec(after, established=established)
-    names_after, names_before = after.get("names") or {}, before.get("names") or {}
     if established:
-        yield from unchanged(after.get("scope"), before.get("scope"), "spec.scope")
-        kinds = names_after.get("kind"), names_before.get("kind")
-        yield from unchanged(*kinds, "spec.names.kind")
-    yield from unchanged(after.get("group"), before.get("group"), "spec.group")
-    plurals = names_after.get("plural"), names_before.get("plural")
-    yield from unchanged(*plurals, "spec.names.plural")
+        yield from immutable("spec.scope", "spec.names.kind")(new, old)
+    yield from immutable("spec.group", "spec.names.plural")(new, old)
     yield from _status(new)
     if is_protected(after.get("group") or ""):
         state, reason = approval(new)

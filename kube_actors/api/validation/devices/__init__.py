@@ -15,7 +15,7 @@ if TYPE_CHECKING:
         claim_template,
         device_class,
     )
-    from kube_actors.api.validation.devices.slices import resource_slice, resource_slice_update
+    from kube_actors.api.validation.devices.slices import resource_slice
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -25,5 +25,4 @@ __all__ = [
     "claim_template",
     "device_class",
     "resource_slice",
-    "resource_slice_update",
 ]

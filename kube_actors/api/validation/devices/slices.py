@@ -10,7 +10,6 @@ from kube_actors.api.validation.numbers import (
     named,
     once,
     positive,
-    unchanged,
 )
 from kube_actors.api.validation.pods import node_selector
 
@@ -136,15 +135,3 @@ def property_name(name: str, path: str) -> Causes:
         if len(own) > _IDENTIFIER_MAX:
             yield Cause.too_long(path, _IDENTIFIER_MAX)
         yield from named(own, path, names.c_identifier)
-
-
-def resource_slice_update(new: Tree, old: Tree) -> Causes:
-    """Validate a ResourceSlice update: the pool name, driver and node name are immutable.
-
-    Source: Kubernetes' ``ValidateResourceSliceUpdate``.
-    """
-    spec, before = new["spec"], old["spec"]
-    pools = ((spec.get("pool") or {}).get("name"), (before.get("pool") or {}).get("name"))
-    yield from unchanged(*pools, "spec.pool.name")
-    for key in ("driver", "nodeName"):
-        yield from unchanged(spec.get(key), before.get(key), f"spec.{key}")

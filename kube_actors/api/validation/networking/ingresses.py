@@ -2,7 +2,7 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import named, one_of, port, unchanged
+from kube_actors.api.validation.numbers import named, one_of, port
 
 _CLASS = "kubernetes.io/ingress.class"
 _PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
@@ -144,14 +144,3 @@ def ingress_class(obj: Tree) -> Causes:
         detail = 'must be a domain-prefixed path (such as "acme.io/foo")'
         yield Cause.invalid("spec.controller", controller, detail)
     yield from named(domain, "spec.controller", names.dns1123_subdomain)
-
-
-def ingress_class_update(new: Tree, old: Tree) -> Causes:
-    """Validate an IngressClass update: the controller is immutable.
-
-    Source: Kubernetes' ``ValidateIngressClassUpdate``.
-    """
-    after, before = new.get("spec") or {}, old.get("spec") or {}
-    yield from unchanged(
-        after.get("controller", ""), before.get("controller", ""), "spec.controller"
-    )

@@ -295,11 +295,3 @@ def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
         yield from once(hints.get(key), f"{path}.hints.{key}", "name")
         for hint, here in each_at(hints, key, f"{path}.hints"):
             yield from named(hint["name"], f"{here}.name", rule)
-
-
-def endpoint_slice_update(new: Tree, old: Tree) -> Causes:
-    """Validate an EndpointSlice update: the address type is immutable.
-
-    Source: Kubernetes' ``ValidateEndpointSliceUpdate``.
-    """
-    yield from unchanged(new.get("addressType"), old.get("addressType"), "addressType")

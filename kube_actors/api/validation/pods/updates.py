@@ -106,15 +106,10 @@ def _deadline(new: int | None, old: int | None) -> Causes:
 
 
 def _only_added(new: list[Tree], old: list[Tree]) -> Causes:
-    def key(toleration: Tree) -> Tree:
-        return {name: value for name, value in toleration.items() if name != "tolerationSeconds"}
-
-    kept = [key(each) for each in new]
-    for each in old:
-        if key(each) not in kept:
-            detail = "existing toleration can not be modified except its tolerationSeconds"
-            yield Cause.forbidden("spec.tolerations", detail)
-            return
+    kept = [dropped(each, "tolerationSeconds") for each in new]
+    if any(dropped(each, "tolerationSeconds") not in kept for each in old):
+        detail = "existing toleration can not be modified except its tolerationSeconds"
+        yield Cause.forbidden("spec.tolerations", detail)
 
 
 def _gates(spec: Tree, before: Tree) -> Causes:
