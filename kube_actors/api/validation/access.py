@@ -74,10 +74,7 @@ def _binding(obj: Tree, kinds: tuple[str, ...]) -> Causes:
     if ref.get("kind") not in kinds:
         yield Cause.not_supported("roleRef.kind", ref.get("kind", ""), kinds)
     name = ref.get("name")
-    if not name:
-        yield Cause.required("roleRef.name")
-    else:
-        yield from named(name, "roleRef.name", names.path_segment)
+    yield from named(name, "roleRef.name", names.path_segment, required=True)
     cluster_wide = len(kinds) == 1
     for index, subject in enumerate(obj.get("subjects") or ()):
         yield from _subject(subject, f"subjects[{index}]", cluster_wide)
@@ -89,8 +86,7 @@ def _subject(subject: Tree, path: str, cluster_wide: bool) -> Causes:
         yield Cause.required(f"{path}.name")
     group = subject.get("apiGroup") or ""
     if kind == "ServiceAccount":
-        for fault in names.dns1123_subdomain(name) if name else ():
-            yield Cause.invalid(f"{path}.name", name, fault)
+        yield from named(name or None, f"{path}.name", names.dns1123_subdomain)
         if group:
             yield Cause.not_supported(f"{path}.apiGroup", group, ("",))
         if cluster_wide and not subject.get("namespace"):

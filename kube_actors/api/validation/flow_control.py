@@ -1,12 +1,13 @@
 """Validation of FlowSchemas and priority levels."""
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 
 from kube_actors.api import names
 from kube_actors.api.builtin_kinds import ALL_VERBS
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
+from kube_actors.api.validation.numbers import named
 
 _VERBS = tuple(sorted((*ALL_VERBS, "proxy")))
 _PRECEDENCE_MAX = 10_000
@@ -44,16 +45,9 @@ def flow_schema(obj: Tree) -> Causes:
     if not level.get("name"):
         yield Cause.required(f"{path}.name", "must reference a priority level")
     else:
-        yield from _faults(names.dns1123_subdomain, level["name"], f"{path}.name")
+        yield from named(level["name"], f"{path}.name", names.dns1123_subdomain)
     for index, rule in enumerate(spec.get("rules") or ()):
         yield from _rule(rule, f"spec.rules[{index}]")
-
-
-def _faults(
-    check: Callable[[str], Sequence[str]], value: str, path: str, intro: str = ""
-) -> Causes:
-    for fault in check(value):
-        yield Cause.invalid(path, value, intro + fault)
 
 
 def _rule(rule: Tree, path: str) -> Causes:
@@ -85,12 +79,12 @@ def _subject(subject: Tree, path: str) -> Causes:
         if not found.get("name"):
             yield Cause.required(f"{path}.{key}.name")
         elif kind == "ServiceAccount" and found["name"] != "*":
-            yield from _faults(names.dns1123_subdomain, found["name"], f"{path}.{key}.name")
+            yield from named(found["name"], f"{path}.{key}.name", names.dns1123_subdomain)
         if kind == "ServiceAccount" and not found.get("namespace"):
             detail = "must specify namespace for service account"
             yield Cause.required(f"{path}.{key}.namespace", detail)
         elif kind == "ServiceAccount":
-            yield from _faults(names.dns1123_label, found["namespace"], f"{path}.{key}.namespace")
+            yield from named(found["namespace"], f"{path}.{key}.namespace", names.dns1123_label)
     for other, name in _SUBJECTS.items():
         if other != kind and subject.get(name) is not None:
             detail = f"{name} is forbidden when subject kind is not '{other}'"
@@ -133,7 +127,8 @@ def _resource_rule(rule: Tree, path: str) -> Causes:
     else:
         intro = "each member of this list must be '*' or a DNS-1123 label; "
         for index, namespace in enumerate(namespaces):
-            yield from _faults(names.dns1123_label, namespace, f"{path}.namespaces[{index}]", intro)
+            for fault in names.dns1123_label(namespace):
+                yield Cause.invalid(f"{path}.namespaces[{index}]", namespace, intro + fault)
 
 
 def _url_rule(rule: Tree, path: str) -> Causes:

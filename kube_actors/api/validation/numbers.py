@@ -77,6 +77,16 @@ def unseen(value: str, path: str, seen: set[str]) -> Causes:
     seen.add(value)
 
 
+def unique_name(name: str, path: str, rule: names.NameRule, seen: set[str]) -> Causes:
+    """Validate a name and add it to those ``seen``; only a valid name counts as a duplicate."""
+    faults = rule(name)
+    for fault in faults:
+        yield Cause.invalid(path, name, fault)
+    if not faults and name in seen:
+        yield Cause.duplicate(path, name)
+    seen.add(name)
+
+
 def at_most(tree: Tree, key: str, path: str, most: int) -> Causes:
     """Check that the list ``tree[key]`` has at most ``most`` items."""
     if len(tree.get(key) or ()) > most:

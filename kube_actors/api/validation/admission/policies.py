@@ -203,9 +203,8 @@ def policy_binding(obj: Tree) -> Causes:
     The policy that a binding names need not exist.
     """
     spec = obj.get("spec") or {}
-    yield from required(spec, ("policyName",), "spec")
-    for fault in names.dns1123_subdomain(spec.get("policyName") or "x"):
-        yield Cause.invalid("spec.policyName", spec["policyName"], fault)
+    name = spec.get("policyName")
+    yield from named(name, "spec.policyName", names.dns1123_subdomain, required=True)
     ref = spec.get("paramRef")
     if ref is not None:
         yield from _param_ref(ref)
@@ -215,8 +214,7 @@ def policy_binding(obj: Tree) -> Causes:
 
 def _param_ref(ref: Tree) -> Causes:
     name, selector = ref.get("name"), ref.get("selector")
-    for fault in names.path_segment(name or ""):
-        yield Cause.invalid("spec.paramRef.name", name, fault)
+    yield from named(name, "spec.paramRef.name", names.path_segment)
     if name and selector is not None:
         detail = "name and selector are mutually exclusive"
         yield Cause.forbidden("spec.paramRef.name", detail)

@@ -9,6 +9,7 @@ from kube_actors.api.cel.admission import WEBHOOK
 from kube_actors.api.validation.admission.requests import conditions, request_rule
 from kube_actors.api.validation.client_configs import REVIEWS, client_config, review_versions
 from kube_actors.api.validation.metadata import label_selector
+from kube_actors.api.validation.numbers import unseen
 
 _NO_VERSIONS = f"must specify one of {', '.join(REVIEWS)}"
 _QUIET = ("None", "NoneOnDryRun")
@@ -27,9 +28,8 @@ def webhook_configuration(obj: Tree) -> Causes:
         yield from _webhook(hook, here)
         versions = hook.get("admissionReviewVersions") or []
         yield from review_versions(versions, f"{here}.admissionReviewVersions", _NO_VERSIONS)
-        if name and name in seen:
-            yield Cause.duplicate(f"{here}.name", name)
-        seen.add(name)
+        if name:
+            yield from unseen(name, f"{here}.name", seen)
 
 
 def _webhook(hook: Tree, here: str) -> Causes:

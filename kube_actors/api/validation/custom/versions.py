@@ -8,6 +8,7 @@ from kube_actors.api.cel import Validations
 from kube_actors.api.validation.custom.defaults import default_faults
 from kube_actors.api.validation.custom.schemas import schema_faults
 from kube_actors.api.validation.custom.structural import structural_faults
+from kube_actors.api.validation.numbers import unseen
 
 Schema = Mapping[str, Any]
 _PARTS = ("schema", "subresources", "additionalPrinterColumns", "selectableFields")
@@ -189,9 +190,7 @@ def _selectable(fields: list[Tree], schema: Schema, path: str) -> Causes:
                 "strings with formats are allowed."
             )
             yield Cause.invalid(place, text, detail)
-        if text in seen:
-            yield Cause.duplicate(place, text)
-        seen.add(text)
+        yield from unseen(text, place, seen)
     if len(seen) > _SELECTABLE_MAX:
         yield Cause.too_many(path, len(seen), _SELECTABLE_MAX)
 

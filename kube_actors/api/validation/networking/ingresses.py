@@ -117,10 +117,7 @@ def _parameters(reference: Tree, path: str) -> Causes:
 
 def _backend_service(service: Tree, path: str) -> Causes:
     name, chosen = service.get("name"), service.get("port") or {}
-    if not name:
-        yield Cause.required(f"{path}.service.name")
-    else:
-        yield from named(name, f"{path}.service.name", names.dns1035_label)
+    yield from named(name, f"{path}.service.name", names.dns1035_label, required=True)
     if chosen.get("name") and chosen.get("number"):
         yield Cause.invalid(path, "", "cannot set both port name & port number")
     elif chosen.get("name"):

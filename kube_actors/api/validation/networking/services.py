@@ -16,6 +16,7 @@ from kube_actors.api.validation.numbers import (
     port,
     port_or_name,
     unchanged,
+    unique_name,
     unseen,
 )
 from kube_actors.api.validation.pods import PROTOCOLS
@@ -63,10 +64,7 @@ def _type(spec: Tree) -> Causes:
             if key in spec:
                 yield Cause.forbidden(f"spec.{key}", "may not be set for ExternalName services")
         name = (spec.get("externalName") or "").removesuffix(".")
-        if not name:
-            yield Cause.required("spec.externalName")
-        for fault in names.dns1123_subdomain(name) if name else ():
-            yield Cause.invalid("spec.externalName", name, fault)
+        yield from named(name, "spec.externalName", names.dns1123_subdomain, required=True)
 
 
 def _affinity(spec: Tree) -> Causes:
@@ -98,16 +96,10 @@ def _app_protocol(each: Tree, path: str) -> Causes:
 
 
 def _port_name(name: str, path: str, required: bool, seen: set[str]) -> Causes:
-    if not name:
-        if required:
-            yield Cause.required(f"{path}.name")
-        return
-    faults = names.dns1123_label(name)
-    for fault in faults:
-        yield Cause.invalid(f"{path}.name", name, fault)
-    if not faults and name in seen:
-        yield Cause.duplicate(f"{path}.name", name)
-    seen.add(name)
+    if name:
+        yield from unique_name(name, f"{path}.name", names.dns1123_label, seen)
+    elif required:
+        yield Cause.required(f"{path}.name")
 
 
 def _repeated_ports(ports: list[Tree], kind: Any) -> Causes:
@@ -148,8 +140,8 @@ def _load_balancer(spec: Tree, notes: Tree) -> Causes:
         return
     if not balances:
         yield Cause.forbidden("spec.loadBalancerClass", only)
-    for fault in names.qualified_name(kind) if balances else ():
-        yield Cause.invalid("spec.loadBalancerClass", kind, fault)
+    else:
+        yield from named(kind, "spec.loadBalancerClass", names.qualified_name)
 
 
 def is_exposed(spec: Tree) -> bool:
@@ -213,10 +205,9 @@ def endpoints(obj: Tree) -> Causes:
             yield Cause.required(here, "must specify `addresses` or `notReadyAddresses`")
         for key, found in (("addresses", ready), ("notReadyAddresses", not_ready)):
             for place, address in enumerate(found):
-                for fault in _special_ip(address.get("ip", "")):
-                    path = f"{here}.{key}[{place}].ip"
-                    yield Cause.invalid(path, address.get("ip", ""), fault)
-                yield from _place(address, f"{here}.{key}[{place}]")
+                path = f"{here}.{key}[{place}]"
+                yield from named(address.get("ip", ""), f"{path}.ip", _special_ip)
+                yield from _place(address, path)
         ports = subset.get("ports") or []
         for place, each in enumerate(ports):
             path = f"{here}.ports[{place}]"
@@ -270,8 +261,7 @@ def endpoint_slice(obj: Tree) -> Causes:
     seen: set[str] = set()
     for index, each in enumerate(ports):
         name, here = each.get("name") or "", f"ports[{index}]"
-        for fault in names.dns1123_label(name) if name else ():
-            yield Cause.invalid(f"{here}.name", name, fault)
+        yield from named(name or None, f"{here}.name", names.dns1123_label)
         yield from unseen(name, f"{here}.name", seen)
         yield from one_of(each, "protocol", here, PROTOCOLS)
         yield from _app_protocol(each, here)

@@ -12,6 +12,7 @@ from kube_actors.api.validation.numbers import (
     one_of,
     port,
     port_or_name,
+    unique_name,
 )
 from kube_actors.api.validation.pods.mounts import Volumes, block_devices, mounts
 from kube_actors.api.validation.pods.references import environment_source, environment_sources
@@ -35,10 +36,7 @@ _PROBE_NUMBERS = (
 def container(tree: Tree, path: str, spec: Tree, volumes: Volumes) -> Causes:
     """Validate one regular, init or ephemeral container of the pod with this ``spec``."""
     name = tree.get("name")
-    if not name:
-        yield Cause.required(f"{path}.name")
-    else:
-        yield from named(name, f"{path}.name", names.dns1123_label)
+    yield from named(name, f"{path}.name", names.dns1123_label, required=True)
     yield from _image(tree.get("image"), f"{path}.image")
     yield from one_of(tree, "imagePullPolicy", path, PULL_POLICIES, required=True)
     yield from one_of(tree, "terminationMessagePolicy", path, _MESSAGE_POLICIES, required=True)
@@ -117,12 +115,7 @@ def _ports(ports: list[Tree], path: str) -> Causes:
         here = f"{path}[{index}]"
         name = each.get("name")
         if name:
-            faults = names.port_name(name)
-            for fault in faults:
-                yield Cause.invalid(f"{here}.name", name, fault)
-            if not faults and name in seen:
-                yield Cause.duplicate(f"{here}.name", name)
-            seen.add(name)
+            yield from unique_name(name, f"{here}.name", names.port_name, seen)
         if not each.get("containerPort"):
             yield Cause.required(f"{here}.containerPort")
         else:
@@ -136,10 +129,7 @@ def _environment(variables: list[Tree], path: str, volumes: Volumes) -> Causes:
     for index, each in enumerate(variables):
         here = f"{path}[{index}]"
         name = each.get("name")
-        if not name:
-            yield Cause.required(f"{here}.name")
-        else:
-            yield from named(name, f"{here}.name", names.environment_name)
+        yield from named(name, f"{here}.name", names.environment_name, required=True)
         if "valueFrom" in each:
             has_value = bool(each.get("value"))
             source = each["valueFrom"]

@@ -113,10 +113,9 @@ def environment_sources(sources: list[Tree], path: str) -> Causes:
         found = [name for name in ("configMapRef", "secretRef") if name in source]
         for name in found:
             referred = source[name].get("name")
-            if not referred:
-                yield Cause.required(f"{here}.{name}.name")
-            else:
-                yield from named(referred, f"{here}.{name}.name", names.dns1123_subdomain)
+            yield from named(
+                referred, f"{here}.{name}.name", names.dns1123_subdomain, required=True
+            )
         if not found:
             yield Cause.invalid(path, "", "must specify one of: `configMapRef` or `secretRef`")
         elif len(found) > 1:
@@ -126,10 +125,7 @@ def environment_sources(sources: list[Tree], path: str) -> Causes:
 def _key_ref(ref: Tree, path: str) -> Causes:
     name, key = ref.get("name", ""), ref.get("key")
     yield from named(name, f"{path}.name", names.dns1123_subdomain)
-    if not key:
-        yield Cause.required(f"{path}.key")
-    else:
-        yield from named(key, f"{path}.key", names.config_key)
+    yield from named(key, f"{path}.key", names.config_key, required=True)
 
 
 def field_ref(ref: Tree, path: str, allowed: tuple[str, ...] = _VOLUME_FIELDS) -> Causes:
