@@ -12,7 +12,7 @@ from cryptography import x509
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import named
+from kube_actors.api.validation.numbers import named, required
 
 REVIEWS = ("v1", "v1beta1")
 _FORM = "; desired format: https://host[/path]"
@@ -63,9 +63,7 @@ def _url(url: str, path: str) -> Causes:
 
 
 def _service(service: Tree, path: str) -> Causes:
-    for key in ("name", "namespace"):
-        if not service.get(key):
-            yield Cause.required(f"{path}.{key}")
+    yield from required(service, ("name", "namespace"), path)
     port = service.get("port", 443)
     if faults := names.port_number(port):
         yield Cause.invalid(f"{path}.port", port, f"port is not valid: {', '.join(faults)}")

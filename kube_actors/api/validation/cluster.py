@@ -4,7 +4,6 @@ from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import known_finalizer, labels
 from kube_actors.api.validation.numbers import (
-    NOT_NEGATIVE,
     named,
     not_negative,
     one_of,
@@ -84,12 +83,7 @@ def priority_class(obj: Tree) -> Causes:
     elif value > _USER_PRIORITY_MAX:
         detail = f"maximum allowed value of a user defined priority is {_USER_PRIORITY_MAX}"
         yield Cause.forbidden("value", detail)
-    if not obj.get("preemptionPolicy"):
-        yield Cause.required("preemptionPolicy")
-    else:
-        policies = ("PreemptLowerPriority", "Never")
-        if obj["preemptionPolicy"] not in policies:
-            yield Cause.not_supported("preemptionPolicy", obj["preemptionPolicy"], policies)
+    yield from one_of(obj, "preemptionPolicy", "", ("PreemptLowerPriority", "Never"), required=True)
 
 
 def priority_class_update(new: Tree, old: Tree) -> Causes:
@@ -109,11 +103,10 @@ def lease(obj: Tree) -> Causes:
     Source: Kubernetes' ``ValidateLease``.
     """
     spec = obj.get("spec") or {}
-    duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
+    duration = spec.get("leaseDurationSeconds")
     if duration is not None and duration <= 0:
         yield Cause.invalid("spec.leaseDurationSeconds", duration, "must be greater than 0")
-    if transitions is not None and transitions < 0:
-        yield Cause.invalid("spec.leaseTransitions", transitions, NOT_NEGATIVE)
+    yield from not_negative(spec, "leaseTransitions", "spec")
 
 
 def event(obj: Tree) -> Causes:

@@ -16,11 +16,16 @@ def spec_of(obj: Tree) -> Tree:
     return obj.get("spec") or {}
 
 
+def child_path(path: str, key: str) -> str:
+    """Return the path of a field of the object at ``path``."""
+    return f"{path}.{key}" if path else key
+
+
 def not_negative(tree: Tree, key: str, path: str) -> Causes:
     """Check that ``tree[key]``, if set, is not negative; ``path`` is the path of ``tree``."""
     value = tree.get(key)
     if value is not None and value < 0:
-        yield Cause.invalid(f"{path}.{key}", value, NOT_NEGATIVE)
+        yield Cause.invalid(child_path(path, key), value, NOT_NEGATIVE)
 
 
 def none_negative(tree: Tree, keys: tuple[str, ...], path: str) -> Causes:
@@ -33,7 +38,7 @@ def within(tree: Tree, key: str, path: str, low: int, high: int) -> Causes:
     """Check that ``tree[key]``, if set, is between ``low`` and ``high`` inclusive."""
     value = tree.get(key)
     if value is not None and not low <= value <= high:
-        yield Cause.invalid(f"{path}.{key}", value, names.out_of_range(low, high))
+        yield Cause.invalid(child_path(path, key), value, names.out_of_range(low, high))
 
 
 def named(value: str | None, path: str, rule: names.NameRule, *, required: bool = False) -> Causes:
@@ -51,7 +56,7 @@ def named(value: str | None, path: str, rule: names.NameRule, *, required: bool 
 def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
     """Yield (item, field path) for each item of the optional list ``tree[key]``."""
     for index, item in enumerate(tree.get(key) or ()):
-        yield item, f"{path}.{key}[{index}]"
+        yield item, f"{path}.{key}[{index}]" if path else f"{key}[{index}]"
 
 
 def repeated(values: Iterable[Hashable]) -> Iterator[int]:
@@ -90,7 +95,7 @@ def unique_name(name: str, path: str, rule: names.NameRule, seen: set[str]) -> C
 def at_most(tree: Tree, key: str, path: str, most: int) -> Causes:
     """Check that the list ``tree[key]`` has at most ``most`` items."""
     if len(tree.get(key) or ()) > most:
-        yield Cause.too_many(f"{path}.{key}", len(tree[key]), most)
+        yield Cause.too_many(child_path(path, key), len(tree[key]), most)
 
 
 def port(value: Any, path: str) -> Causes:
@@ -162,16 +167,16 @@ def one_of(
     """Check that the field ``tree[key]``, if set, has one of the values in ``allowed``."""
     value = tree.get(key)
     if required and not value:
-        yield Cause.required(f"{path}.{key}")
+        yield Cause.required(child_path(path, key))
     elif value is not None and value not in allowed:
-        yield Cause.not_supported(f"{path}.{key}", value, allowed)
+        yield Cause.not_supported(child_path(path, key), value, allowed)
 
 
 def required(tree: Tree, keys: tuple[str, ...], path: str, detail: str = "") -> Causes:
     """Report each of the fields ``keys`` that is missing or empty in the object ``tree``."""
     for key in keys:
         if not tree.get(key):
-            yield Cause.required(f"{path}.{key}", detail)
+            yield Cause.required(child_path(path, key), detail)
 
 
 def unchanged(new: Any, old: Any, path: str, detail: str = "field is immutable") -> Causes:

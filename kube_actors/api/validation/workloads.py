@@ -272,8 +272,7 @@ def controller_revision(obj: Tree) -> Causes:
     """
     if obj.get("data") is None:
         yield Cause.required("data", "data is mandatory")
-    if obj.get("revision", 0) < 0:
-        yield Cause.invalid("revision", obj["revision"], "must be greater than or equal to 0")
+    yield from not_negative(obj, "revision", "")
 
 
 def scale(obj: Tree) -> Causes:

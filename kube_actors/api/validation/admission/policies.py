@@ -21,7 +21,7 @@ from kube_actors.api.cel.admission import (
 )
 from kube_actors.api.validation.admission.requests import conditions, request_rule
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import named, required, unseen
+from kube_actors.api.validation.numbers import named, one_of, required, unseen
 
 _ANNOTATIONS_MAX = 20
 _VALUE_BYTES_MAX = 5 * 1024
@@ -64,11 +64,7 @@ def mutating_policy(obj: Tree) -> Causes:
     making = with_objects(environment)
     for index, each in enumerate(spec.get("mutations") or ()):
         yield from _mutation(each, making, f"spec.mutations[{index}]")
-    policy = spec.get("reinvocationPolicy")
-    if not policy:
-        yield Cause.required("spec.reinvocationPolicy")
-    elif policy not in ("IfNeeded", "Never"):
-        yield Cause.not_supported("spec.reinvocationPolicy", policy, ("IfNeeded", "Never"))
+    yield from one_of(spec, "reinvocationPolicy", "spec", ("IfNeeded", "Never"), required=True)
 
 
 def _shared(spec: Tree) -> tuple[Environment, list[Cause]]:
@@ -136,9 +132,7 @@ def _validation(rule: Tree, environment: Environment, here: str) -> Causes:
         yield Cause.invalid(f"{here}.message", message, detail)
     elif _BREAKS.search(message.strip()):
         yield Cause.invalid(f"{here}.message", message, "message must not contain line breaks")
-    reason = rule.get("reason")
-    if reason is not None and reason not in _REASONS:
-        yield Cause.not_supported(f"{here}.reason", reason, _REASONS)
+    yield from one_of(rule, "reason", here, _REASONS)
 
 
 def _annotation(annotation: Tree, policy: str, environment: Environment, here: str) -> Causes:
@@ -157,11 +151,8 @@ def _annotation(annotation: Tree, policy: str, environment: Environment, here: s
 
 def _mutation(mutation: Tree, environment: Environment, here: str) -> Causes:
     sort = mutation.get("patchType")
-    if not sort:
-        yield Cause.required(f"{here}.patchType")
-        return
+    yield from one_of(mutation, "patchType", here, tuple(_PATCHES), required=True)
     if sort not in _PATCHES:
-        yield Cause.not_supported(f"{here}.patchType", sort, tuple(_PATCHES))
         return
     for name, field in _PATCHES.items():
         given = mutation.get(field)
@@ -221,12 +212,8 @@ def _param_ref(ref: Tree) -> Causes:
         yield Cause.forbidden("spec.paramRef.selector", detail)
     elif not name and selector is None:
         yield Cause.required("spec.paramRef", "one of name or selector must be specified")
-    action = ref.get("parameterNotFoundAction")
-    if not action:
-        yield Cause.required("spec.paramRef.parameterNotFoundAction")
-    elif action not in ("Allow", "Deny"):
-        path = "spec.paramRef.parameterNotFoundAction"
-        yield Cause.not_supported(path, action, ("Allow", "Deny"))
+    actions = ("Allow", "Deny")
+    yield from one_of(ref, "parameterNotFoundAction", "spec.paramRef", actions, required=True)
 
 
 def validating_policy_binding(obj: Tree) -> Causes:

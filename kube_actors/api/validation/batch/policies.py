@@ -6,7 +6,7 @@ The rules are ``validatePodFailurePolicy`` and ``validateSuccessPolicy`` in pkg/
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree, quote
 from kube_actors.api.names import decimal_of
-from kube_actors.api.validation.numbers import not_negative
+from kube_actors.api.validation.numbers import at_most, each_at, not_negative
 
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 _OPERATORS = ("In", "NotIn")
@@ -28,15 +28,13 @@ def _chosen(tree: Tree, key: str, path: str, allowed: tuple[str, ...]) -> Causes
 
 def failure_policy(spec: Tree, path: str) -> Causes:
     """Validate ``podFailurePolicy``; each rule matches either exit codes or pod conditions."""
-    rules = spec["podFailurePolicy"].get("rules") or ()
-    here = f"{path}.podFailurePolicy.rules"
-    if len(rules) > _RULES_MAX:
-        yield Cause.too_many(here, len(rules), _RULES_MAX)
+    policy, path = spec["podFailurePolicy"], f"{path}.podFailurePolicy"
+    yield from at_most(policy, "rules", path, _RULES_MAX)
     inner = (spec.get("template") or {}).get("spec") or {}
     known = [*(inner.get("containers") or ()), *(inner.get("initContainers") or ())]
     containers = {each.get("name") for each in known}
-    for place, rule in enumerate(rules):
-        yield from _failure_rule(spec, rule, f"{here}[{place}]", containers)
+    for rule, here in each_at(policy, "rules", path):
+        yield from _failure_rule(spec, rule, here, containers)
 
 
 def _failure_rule(spec: Tree, rule: Tree, path: str, containers: set[str | None]) -> Causes:
@@ -49,10 +47,8 @@ def _failure_rule(spec: Tree, rule: Tree, path: str, containers: set[str | None]
     codes, patterns = rule.get("onExitCodes"), rule.get("onPodConditions") or ()
     if codes is not None:
         yield from _exit_codes(codes, f"{path}.onExitCodes", containers)
-    if len(patterns) > _PATTERNS_MAX:
-        yield Cause.too_many(f"{path}.onPodConditions", len(patterns), _PATTERNS_MAX)
-    for place, pattern in enumerate(patterns):
-        here = f"{path}.onPodConditions[{place}]"
+    yield from at_most(rule, "onPodConditions", path, _PATTERNS_MAX)
+    for pattern, here in each_at(rule, "onPodConditions", path):
         for fault in names.qualified_name(pattern.get("type") or ""):
             yield Cause.invalid(f"{here}.type", pattern.get("type") or "", fault)
         yield from _chosen(pattern, "status", here, _STATUSES)
@@ -76,8 +72,7 @@ def _exit_codes(codes: Tree, path: str, containers: set[str | None]) -> Causes:
     values = codes.get("values") or []
     if not values:
         yield Cause.invalid(f"{path}.values", values, "at least one value is required")
-    elif len(values) > _CODES_MAX:
-        yield Cause.too_many(f"{path}.values", len(values), _CODES_MAX)
+    yield from at_most(codes, "values", path, _CODES_MAX)
     for place, code in enumerate(values):
         here = f"{path}.values[{place}]"
         if code == 0 and codes.get("operator") == "In":

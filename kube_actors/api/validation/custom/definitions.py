@@ -10,7 +10,7 @@ from kube_actors.api.conditions import is_true
 from kube_actors.api.definitions import approval, is_protected
 from kube_actors.api.validation.client_configs import client_config, review_versions
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
-from kube_actors.api.validation.numbers import immutable, one_of
+from kube_actors.api.validation.numbers import immutable, one_of, required
 
 _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"
 
@@ -93,9 +93,7 @@ def _spec(spec: Tree, *, established: bool) -> Causes:
         detail = "must have exactly one version marked as storage version"
         yield Cause.invalid("spec.versions", versions, detail)
     found = spec.get("names") or {}
-    for key in ("plural", "singular", "kind", "listKind"):
-        if not found.get(key):
-            yield Cause.required(f"spec.names.{key}")
+    yield from required(found, ("plural", "singular", "kind", "listKind"), "spec.names")
     yield from _names(found, "spec.names")
     if versions:
         yield from version_faults(versions[0], "spec", frozenset(), only=shared)

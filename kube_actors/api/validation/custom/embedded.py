@@ -6,8 +6,8 @@ from typing import Any
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.kinds import Kind
-from kube_actors.api.validation.custom.values import child_path
 from kube_actors.api.validation.metadata import metadata_on_create
+from kube_actors.api.validation.numbers import child_path
 
 Schema = Mapping[str, Any]
 _ANY = Kind(group="rbac.authorization.k8s.io", version="v1", kind="Role", plural="", singular="")

@@ -10,6 +10,7 @@ from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api.causes import Cause, Causes
+from kube_actors.api.validation.numbers import one_of
 
 Schema = Mapping[str, Any]
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
@@ -110,15 +111,13 @@ def _extensions(schema: Schema, path: str) -> Causes:
         yield Cause.invalid(f"{path}.{preserve}", False, "must be true or undefined")
     if schema.get(_MAP) is not None:
         yield from _must_be(schema, path, "object", _MAP)
-        if schema[_MAP] not in ("atomic", "granular"):
-            yield Cause.not_supported(f"{path}.{_MAP}", schema[_MAP], ("atomic", "granular"))
+        yield from one_of(schema, _MAP, path, ("atomic", "granular"))
     kind, items = schema.get(_LIST), schema.get("items")
     if kind is not None and schema.get("type") != "array":
         yield from _must_be(schema, path, "array", _LIST)
     elif kind == "set" and isinstance(items, dict):
         yield from _atomic_items(items, f"{path}.items")
-    if kind not in (None, "atomic", "set", "map"):
-        yield Cause.not_supported(f"{path}.{_LIST}", kind, ("atomic", "set", "map"))
+    yield from one_of(schema, _LIST, path, ("atomic", "set", "map"))
     if schema.get(_KEYS) and kind != "map":
         detail = f"must be map if {_KEYS} is non-empty"
         if kind is None:

@@ -14,6 +14,7 @@ from kube_actors.api.causes import Cause, quote, show
 from kube_actors.api.patches import same
 from kube_actors.api.patterns import MalformedPattern, RegexTooExpensive, compile_pattern
 from kube_actors.api.validation.custom.formats import INT64, has_format, in_range, known_format
+from kube_actors.api.validation.numbers import child_path
 
 Schema = Mapping[str, Any]
 NOTHING = object()
@@ -71,11 +72,6 @@ def _format(schema: Schema) -> str:
     type_ = "" if schema.get("x-kubernetes-int-or-string") else schema.get("type") or ""
     found: str = schema.get("format") or ""
     return found if found and known_format(type_, found) else ""
-
-
-def child_path(path: str, key: str) -> str:
-    """Return the path of a field of the object at ``path``."""
-    return f"{path}.{key}" if path else key
 
 
 class _Checker:

@@ -14,8 +14,7 @@ def network_policy(obj: Tree) -> Causes:
     spec = obj.get("spec") or {}
     yield from label_selector(spec.get("podSelector") or {}, "spec.podSelector")
     for key, side in (("ingress", "from"), ("egress", "to")):
-        for index, rule in enumerate(spec.get(key) or ()):
-            here = f"spec.{key}[{index}]"
+        for rule, here in each_at(spec, key, "spec"):
             for place, each in enumerate(rule.get("ports") or ()):
                 yield from _policy_port(each, f"{here}.ports[{place}]")
             for place, peer in enumerate(rule.get(side) or ()):

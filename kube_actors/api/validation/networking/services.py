@@ -198,8 +198,7 @@ def endpoints(obj: Tree) -> Causes:
 
     Unlike Kubernetes, this allows loopback addresses, because pods in this cluster may have them.
     """
-    for index, subset in enumerate(obj.get("subsets") or ()):
-        here = f"subsets[{index}]"
+    for subset, here in each_at(obj, "subsets", ""):
         ready, not_ready = subset.get("addresses") or [], subset.get("notReadyAddresses") or []
         if not ready and not not_ready:
             yield Cause.required(here, "must specify `addresses` or `notReadyAddresses`")
@@ -244,10 +243,7 @@ def endpoint_slice(obj: Tree) -> Causes:
     If it has too many endpoints or ports, those are not validated one by one.
     """
     kind = obj.get("addressType")
-    if not kind:
-        yield Cause.required("addressType")
-    elif kind not in _ADDRESS_TYPES:
-        yield Cause.not_supported("addressType", kind, _ADDRESS_TYPES)
+    yield from one_of(obj, "addressType", "", _ADDRESS_TYPES, required=True)
     found = obj.get("endpoints") or []
     if len(found) > _ENDPOINTS_MAX:
         yield Cause.too_many("endpoints", len(found), _ENDPOINTS_MAX)

@@ -117,8 +117,7 @@ def _label_keys(term: Tree, path: str) -> Causes:
 def _node_affinity(tree: Tree, path: str) -> Causes:
     if _REQUIRED in tree:
         yield from node_selector(tree[_REQUIRED], f"{path}.{_REQUIRED}")
-    for index, weighted in enumerate(tree.get(_PREFERRED) or ()):
-        here = f"{path}.{_PREFERRED}[{index}]"
+    for weighted, here in each_at(tree, _PREFERRED, path):
         yield from _weight(weighted, here)
         yield from _node_term(weighted.get("preference") or {}, f"{here}.preference")
 
@@ -146,8 +145,7 @@ def _node_term(term: Tree, path: str) -> Causes:
         yield from _node_requirement(expression, f"{path}.matchExpressions[{index}]")
         key = expression.get("key", "")
         yield from named(key, f"{path}.matchExpressions[{index}].key", names.qualified_name)
-    for index, expression in enumerate(term.get("matchFields") or ()):
-        here = f"{path}.matchFields[{index}]"
+    for expression, here in each_at(term, "matchFields", path):
         key = expression.get("key", "")
         if key != "metadata.name":
             yield Cause.invalid(f"{here}.key", key, "not a valid field selector key")
