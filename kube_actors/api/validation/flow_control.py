@@ -7,7 +7,7 @@ from kube_actors.api import names
 from kube_actors.api.builtin_kinds import ALL_VERBS
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
-from kube_actors.api.validation.numbers import named
+from kube_actors.api.validation.numbers import named, wildcard_list
 
 _VERBS = tuple(sorted((*ALL_VERBS, "proxy")))
 _PRECEDENCE_MAX = 10_000
@@ -92,39 +92,22 @@ def _subject(subject: Tree, path: str) -> Causes:
 
 
 def _verbs(rule: Tree, path: str) -> Causes:
-    verbs = rule.get("verbs") or []
-    if not verbs:
-        yield Cause.required(f"{path}.verbs", "verbs must contain at least one value")
-    elif "*" in verbs:
-        if len(verbs) > 1:
-            detail = "if '*' is present, must not specify other verbs"
-            yield Cause.invalid(f"{path}.verbs", verbs, detail)
-    elif not set(verbs) <= set(_VERBS):
-        yield Cause.not_supported(f"{path}.verbs", verbs, _VERBS)
+    verbs, path = rule.get("verbs") or [], f"{path}.verbs"
+    yield from wildcard_list(verbs, path, "verbs", "verbs must contain at least one value")
+    if "*" not in verbs and not set(verbs) <= set(_VERBS):
+        yield Cause.not_supported(path, verbs, _VERBS)
 
 
 def _resource_rule(rule: Tree, path: str) -> Causes:
     yield from _verbs(rule, path)
-    for key, one, several in (
-        ("apiGroups", "api group", "api groups"),
-        ("resources", "resource", "resources"),
-    ):
-        found = rule.get(key) or []
-        if not found:
-            detail = f"resource rules must supply at least one {one}"
-            yield Cause.required(f"{path}.{key}", detail)
-        elif len(found) > 1 and "*" in found:
-            detail = f"if '*' is present, must not specify other {several}"
-            yield Cause.invalid(f"{path}.{key}", found, detail)
+    for key, noun in (("apiGroups", "api group"), ("resources", "resource")):
+        detail = f"resource rules must supply at least one {noun}"
+        yield from wildcard_list(rule.get(key) or [], f"{path}.{key}", f"{noun}s", detail)
     namespaces = rule.get("namespaces") or []
-    if not namespaces and not rule.get("clusterScope"):
+    if namespaces or not rule.get("clusterScope"):
         detail = "resource rules that are not cluster scoped must supply at least one namespace"
-        yield Cause.required(f"{path}.namespaces", detail)
-    elif "*" in namespaces:
-        if len(namespaces) > 1:
-            detail = "if '*' is present, must not specify other namespaces"
-            yield Cause.invalid(f"{path}.namespaces", namespaces, detail)
-    else:
+        yield from wildcard_list(namespaces, f"{path}.namespaces", "namespaces", detail)
+    if "*" not in namespaces:
         intro = "each member of this list must be '*' or a DNS-1123 label; "
         for index, namespace in enumerate(namespaces):
             for fault in names.dns1123_label(namespace):
@@ -134,13 +117,9 @@ def _resource_rule(rule: Tree, path: str) -> Causes:
 def _url_rule(rule: Tree, path: str) -> Causes:
     yield from _verbs(rule, path)
     urls, path = rule.get("nonResourceURLs") or [], f"{path}.nonResourceURLs"
-    if not urls:
-        yield Cause.required(path, "nonResourceURLs must contain at least one value")
-    elif "*" in urls:
-        if len(urls) > 1:
-            detail = "if '*' is present, must not specify other non-resource URLs"
-            yield Cause.invalid(path, urls, detail)
-    else:
+    detail = "nonResourceURLs must contain at least one value"
+    yield from wildcard_list(urls, path, "non-resource URLs", detail)
+    if "*" not in urls:
         for index, url in enumerate(urls):
             yield from (Cause.invalid(f"{path}[{index}]", url, fault) for fault in _url_faults(url))
 

@@ -200,3 +200,11 @@ def immutable(*paths: str, unset: Any = None) -> Callable[[Tree, Tree], Causes]:
             yield from unchanged(after.get(key, unset), before.get(key, unset), path)
 
     return check
+
+
+def wildcard_list(values: list[str], path: str, noun: str, if_empty: str = "") -> Causes:
+    """Check that a rule's list is not empty, and that ``*`` is its only item if it is there."""
+    if not values:
+        yield Cause.required(path, if_empty)
+    elif len(values) > 1 and "*" in values:
+        yield Cause.invalid(path, values, f"if '*' is present, must not specify other {noun}")

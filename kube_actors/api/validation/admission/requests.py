@@ -6,7 +6,7 @@ from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import BOOL, Environment
 from kube_actors.api.cel.admission import Expression
-from kube_actors.api.validation.numbers import named, unseen
+from kube_actors.api.validation.numbers import named, unseen, wildcard_list
 
 _ANY = "*"
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
@@ -36,27 +36,19 @@ def conditions(found: Sequence[Tree], environment: Environment, path: str) -> Ca
 def request_rule(rule: Tree, here: str) -> Causes:
     """Validate a ``RuleWithOperations`` of a webhook or policy; ``here`` is its field path."""
     operations = rule.get("operations") or []
-    yield from _listed(operations, f"{here}.operations", "operations")
+    yield from wildcard_list(operations, f"{here}.operations", "operations")
     for index, operation in enumerate(operations):
         if operation not in _OPERATIONS:
             yield Cause.not_supported(f"{here}.operations[{index}]", operation, _OPERATIONS)
-    yield from _listed(rule.get("apiGroups") or [], f"{here}.apiGroups", "API groups")
+    yield from wildcard_list(rule.get("apiGroups") or [], f"{here}.apiGroups", "API groups")
     versions = rule.get("apiVersions") or []
-    yield from _listed(versions, f"{here}.apiVersions", "API versions")
+    yield from wildcard_list(versions, f"{here}.apiVersions", "API versions")
     for index, version in enumerate(versions):
         if not version:
             yield Cause.required(f"{here}.apiVersions[{index}]")
     yield from _resources(rule.get("resources") or [], f"{here}.resources")
     if "scope" in rule and rule["scope"] not in _SCOPES:
         yield Cause.not_supported(f"{here}.scope", rule["scope"], _SCOPES)
-
-
-def _listed(values: Sequence[str], path: str, what: str) -> Causes:
-    if not values:
-        yield Cause.required(path)
-    elif len(values) > 1 and _ANY in values:
-        detail = f"if '*' is present, must not specify other {what}"
-        yield Cause.invalid(path, list(values), detail)
 
 
 def _resources(resources: Sequence[str], path: str) -> Causes:
