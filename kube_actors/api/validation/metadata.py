@@ -14,7 +14,7 @@ from kube_actors.api.validation.numbers import not_negative, unchanged
 
 ANNOTATIONS_MAX_BYTES = 256 * 1024
 _ORPHAN, _FOREGROUND = "orphan", "foregroundDeletion"
-_STANDARD_FINALIZERS = frozenset(("kubernetes", _ORPHAN, _FOREGROUND))
+STANDARD_FINALIZERS = frozenset(("kubernetes", _ORPHAN, _FOREGROUND))
 _IMMUTABLE = (
     "name",
     "namespace",
@@ -184,7 +184,7 @@ def known_finalizers(metadata: Tree) -> Causes:
 
 def known_finalizer(finalizer: str, path: str) -> Causes:
     """Check that a finalizer is standard or domain-qualified."""
-    if "/" not in finalizer and finalizer not in _STANDARD_FINALIZERS:
+    if "/" not in finalizer and finalizer not in STANDARD_FINALIZERS:
         detail = "name is neither a standard finalizer name nor is it fully qualified"
         yield Cause.invalid(path, finalizer, detail)
 

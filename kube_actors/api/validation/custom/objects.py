@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause, Causes
+from kube_actors.api.causes import Cause, Causes, go_type
 from kube_actors.api.cel import Validations
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.validation.custom.embedded import embedded_objects
@@ -112,8 +112,7 @@ def _replicas(obj: Object, path: tuple[str, ...]) -> Causes:
 
 def _accessor(obj: Object, path: tuple[str, ...], zero: Any, wanted: str) -> Cause:
     place, value = "." + ".".join(path), at_path(obj, path)
-    found = {str: "string", bool: "bool", float: "float64", int: "int64"}.get(type(value), "")
-    found = found or ("[]interface {}" if isinstance(value, list) else "map[string]interface {}")
+    found = go_type(value)
     text = f"{place} accessor error: {_shown(value)} is of the type {found}, expected {wanted}"
     return Cause.invalid(place, zero, text)
 

@@ -115,17 +115,11 @@ def _combinations(schema: Schema, path: str, *, either: bool = False) -> Causes:
 
     ``either`` allows the two ways of specifying int-or-string.
     """
-    all_of = schema.get("allOf") or []
-    if not either or schema.get("anyOf") != _EITHER:
-        for index, each in enumerate(schema.get("anyOf") or ()):
-            yield from _nested(each, f"{path}.anyOf[{index}]")
-    for index, each in enumerate(all_of):
-        excused = either and index == 0 and each.get("anyOf") == _EITHER
-        yield from _nested(each, f"{path}.allOf[{index}]", either=excused)
-    for index, each in enumerate(schema.get("oneOf") or ()):
-        yield from _nested(each, f"{path}.oneOf[{index}]")
-    if schema.get("not") is not None:
-        yield from _nested(schema["not"], f"{path}.not")
+    for name, each in _parts(schema):
+        if either and name.startswith("anyOf") and schema["anyOf"] == _EITHER:
+            continue
+        excused = either and name == "allOf[0]" and each.get("anyOf") == _EITHER
+        yield from _nested(each, f"{path}.{name}", either=excused)
     if schema.get("pattern"):
         try:
             compile_pattern(schema["pattern"])

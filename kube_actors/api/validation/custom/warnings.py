@@ -7,9 +7,9 @@ from kube_actors.api import names
 from kube_actors.api.causes import quote
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.validation.custom.formats import known_format
+from kube_actors.api.validation.metadata import STANDARD_FINALIZERS
 
 Schema = Mapping[str, Any]
-_STANDARD = ("foregroundDeletion", "kubernetes", "orphan")
 
 
 def custom_warnings(kind: Kind, new: Object, old: Object | None = None) -> list[str]:
@@ -28,7 +28,7 @@ def _finalizer(finalizer: str) -> Iterator[str]:
     said = f"metadata.finalizers: {quote(finalizer)}: "
     for fault in names.qualified_name(finalizer):
         yield said + fault
-    if "/" not in finalizer and finalizer not in _STANDARD:
+    if "/" not in finalizer and finalizer not in STANDARD_FINALIZERS:
         path = " including a path (/)" if "." in finalizer else ""
         yield (
             f"{said}prefer a domain-qualified finalizer name{path} to avoid accidental conflicts "
