@@ -1,7 +1,5 @@
 """Table columns of nodes, namespaces, events, leases and resource limits."""
 
-from typing import Any
-
 from kube_actors.api.quantities import parse_quantity
 from kube_actors.api.tables.durations import age, since
 from kube_actors.api.tables.formatting import (
@@ -14,7 +12,7 @@ from kube_actors.api.tables.formatting import (
     spec,
     status,
 )
-from kube_actors.api.tables.printer import Printer, columns
+from kube_actors.api.tables.printer import Printer, Row
 
 _ROLE_PREFIX = "node-role.kubernetes.io/"
 _ROLE = "kubernetes.io/role"
@@ -50,24 +48,24 @@ def _address(node: Object, type_: str) -> str:
     return NONE
 
 
-def _node(obj: Object, now_s: float) -> list[Any]:
+def _node(obj: Object, now_s: float) -> Row:
     info = status(obj).get("nodeInfo") or {}
-    return [
-        name(obj),
-        node_status(obj),
-        _roles(obj),
-        age(obj, now_s),
-        info.get("kubeletVersion", ""),
-        _address(obj, "InternalIP"),
-        _address(obj, "ExternalIP"),
-        info.get("osImage") or UNKNOWN,
-        info.get("kernelVersion") or UNKNOWN,
-        info.get("containerRuntimeVersion") or UNKNOWN,
-    ]
+    return {
+        "Name": name(obj),
+        "Status": node_status(obj),
+        "Roles": _roles(obj),
+        "Age": age(obj, now_s),
+        "Version": info.get("kubeletVersion", ""),
+        "+Internal-IP": _address(obj, "InternalIP"),
+        "+External-IP": _address(obj, "ExternalIP"),
+        "+OS-Image": info.get("osImage") or UNKNOWN,
+        "+Kernel-Version": info.get("kernelVersion") or UNKNOWN,
+        "+Container-Runtime": info.get("containerRuntimeVersion") or UNKNOWN,
+    }
 
 
-def _namespace(obj: Object, now_s: float) -> list[Any]:
-    return [name(obj), status(obj).get("phase", ""), age(obj, now_s)]
+def _namespace(obj: Object, now_s: float) -> Row:
+    return {"Name": name(obj), "Status": status(obj).get("phase", ""), "Age": age(obj, now_s)}
 
 
 def _event_source(obj: Object) -> str:
@@ -78,7 +76,7 @@ def _event_source(obj: Object) -> str:
     return f"{component}, {host}" if host else str(component)
 
 
-def _event(obj: Object, now_s: float) -> list[Any]:
+def _event(obj: Object, now_s: float) -> Row:
     """Return the cells of a core or ``events.k8s.io`` Event; their field names differ."""
     first = obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime")
     last = obj.get("lastTimestamp") or obj.get("deprecatedLastTimestamp") or first
@@ -88,110 +86,91 @@ def _event(obj: Object, now_s: float) -> list[Any]:
         last, count = series.get("lastObservedTime"), number(series, "count")
     about = obj.get("involvedObject") or obj.get("regarding") or {}
     kind = str(about.get("kind", "")).lower()
-    return [
-        since(last, now_s),
-        obj.get("type", ""),
-        obj.get("reason", ""),
-        f"{kind}/{about['name']}" if about.get("name") else kind,
-        about.get("fieldPath", ""),
-        _event_source(obj),
-        str(obj.get("message") or obj.get("note") or "").strip(),
-        since(first, now_s),
-        count,
-        name(obj),
-    ]
+    return {
+        "Last Seen": since(last, now_s),
+        "Type": obj.get("type", ""),
+        "Reason": obj.get("reason", ""),
+        "Object": f"{kind}/{about['name']}" if about.get("name") else kind,
+        "+Subobject": about.get("fieldPath", ""),
+        "+Source": _event_source(obj),
+        "Message": str(obj.get("message") or obj.get("note") or "").strip(),
+        "+First Seen": since(first, now_s),
+        "+Count:integer": count,
+        "+Name": name(obj),
+    }
 
 
-def _lease(obj: Object, now_s: float) -> list[Any]:
-    return [name(obj), spec(obj).get("holderIdentity") or "", age(obj, now_s)]
+def _lease(obj: Object, now_s: float) -> Row:
+    return {
+        "Name": name(obj),
+        "Holder": spec(obj).get("holderIdentity") or "",
+        "Age": age(obj, now_s),
+    }
 
 
-def _priority_class(obj: Object, now_s: float) -> list[Any]:
-    return [
-        name(obj),
-        number(obj, "value"),
-        bool(obj.get("globalDefault")),
-        age(obj, now_s),
-        obj.get("preemptionPolicy", ""),
-    ]
+def _priority_class(obj: Object, now_s: float) -> Row:
+    return {
+        "Name": name(obj),
+        "Value:integer": number(obj, "value"),
+        "Global-Default:boolean": bool(obj.get("globalDefault")),
+        "Age": age(obj, now_s),
+        "PreemptionPolicy": obj.get("preemptionPolicy", ""),
+    }
 
 
-def _disruption_budget(obj: Object, now_s: float) -> list[Any]:
+def _disruption_budget(obj: Object, now_s: float) -> Row:
     bounds = [spec(obj).get(each) for each in ("minAvailable", "maxUnavailable")]
-    shown = ["N/A" if each is None else str(each) for each in bounds]
-    return [name(obj), *shown, number(status(obj), "disruptionsAllowed"), age(obj, now_s)]
+    least, most = ["N/A" if each is None else str(each) for each in bounds]
+    return {
+        "Name": name(obj),
+        "Min Available": least,
+        "Max Unavailable": most,
+        "Allowed Disruptions:integer": number(status(obj), "disruptionsAllowed"),
+        "Age": age(obj, now_s),
+    }
 
 
-def _quota(obj: Object, now_s: float) -> list[Any]:
+def _quota(obj: Object, now_s: float) -> Row:
     used = status(obj).get("used") or {}
     requests: list[str] = []
     limits: list[str] = []
     for resource, hard in sorted((status(obj).get("hard") or {}).items()):
         text = f"{resource}: {used.get(resource, '0')}/{hard}"
         (limits if resource.startswith("limits") else requests).append(text)
-    return [name(obj), ", ".join(requests), ", ".join(limits), age(obj, now_s)]
+    return {
+        "Name": name(obj),
+        "Request": ", ".join(requests),
+        "Limit": ", ".join(limits),
+        "Age": age(obj, now_s),
+    }
 
 
-def _runtime_class(obj: Object, now_s: float) -> list[Any]:
-    return [name(obj), obj.get("handler", ""), age(obj, now_s)]
+def _runtime_class(obj: Object, now_s: float) -> Row:
+    return {"Name": name(obj), "Handler": obj.get("handler", ""), "Age": age(obj, now_s)}
 
 
-def _usage(obj: Object, now_s: float) -> list[Any]:
+def _usage(obj: Object, now_s: float) -> Row:
     """Return the cells of node or pod metrics; a pod's containers are summed."""
     used = [each.get("usage") or {} for each in obj.get("containers") or (obj,)]
-    amounts = [
+    cpu, memory = [
         str(sum((parse_quantity(each.get(resource, "0")) for each in used), parse_quantity("0")))
         for resource in ("cpu", "memory")
     ]
-    return [name(obj), *amounts, obj.get("window", "")]
+    return {"Name": name(obj), "CPU": cpu, "Memory": memory, "Window": obj.get("window", "")}
 
 
-_USAGE = Printer(columns("Name", "CPU", "Memory", "Window"), _usage)
-_EVENT = Printer(
-    columns(
-        "Last Seen",
-        "Type",
-        "Reason",
-        "Object",
-        "+Subobject",
-        "+Source",
-        "Message",
-        "+First Seen",
-        "+Count:integer",
-        "+Name",
-    ),
-    _event,
-)
+_USAGE = Printer.of(_usage)
+_EVENT = Printer.of(_event)
 PRINTERS = {
-    ("", "nodes"): Printer(
-        columns(
-            "Name",
-            "Status",
-            "Roles",
-            "Age",
-            "Version",
-            "+Internal-IP",
-            "+External-IP",
-            "+OS-Image",
-            "+Kernel-Version",
-            "+Container-Runtime",
-        ),
-        _node,
-    ),
+    ("", "nodes"): Printer.of(_node),
     ("metrics.k8s.io", "nodes"): _USAGE,
     ("metrics.k8s.io", "pods"): _USAGE,
-    ("", "namespaces"): Printer(columns("Name", "Status", "Age"), _namespace),
+    ("", "namespaces"): Printer.of(_namespace),
     ("", "events"): _EVENT,
     ("events.k8s.io", "events"): _EVENT,
-    ("coordination.k8s.io", "leases"): Printer(columns("Name", "Holder", "Age"), _lease),
-    ("scheduling.k8s.io", "priorityclasses"): Printer(
-        columns("Name", "Value:integer", "Global-Default:boolean", "Age", "PreemptionPolicy"),
-        _priority_class,
-    ),
-    ("policy", "poddisruptionbudgets"): Printer(
-        columns("Name", "Min Available", "Max Unavailable", "Allowed Disruptions:integer", "Age"),
-        _disruption_budget,
-    ),
-    ("", "resourcequotas"): Printer(columns("Name", "Request", "Limit", "Age"), _quota),
-    ("node.k8s.io", "runtimeclasses"): Printer(columns("Name", "Handler", "Age"), _runtime_class),
+    ("coordination.k8s.io", "leases"): Printer.of(_lease),
+    ("scheduling.k8s.io", "priorityclasses"): Printer.of(_priority_class),
+    ("policy", "poddisruptionbudgets"): Printer.of(_disruption_budget),
+    ("", "resourcequotas"): Printer.of(_quota),
+    ("node.k8s.io", "runtimeclasses"): Printer.of(_runtime_class),
 }

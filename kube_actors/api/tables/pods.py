@@ -4,14 +4,12 @@ The status is the most significant reason among the pod's phase, gates, init con
 containers, as kubectl shows it: ``Init:0/1``, ``CrashLoopBackOff``, ``Completed``, ``Terminating``.
 """
 
-from typing import Any
-
 from attrs import define
 
 from kube_actors.api.conditions import has_condition
 from kube_actors.api.tables.durations import age, human_duration, parse_time
 from kube_actors.api.tables.formatting import NONE, Object, meta, name, spec, status
-from kube_actors.api.tables.printer import Printer, columns
+from kube_actors.api.tables.printer import Printer, Row
 
 _UNREACHABLE = "NodeLost"
 
@@ -133,7 +131,7 @@ def _gates(pod: Object) -> str:
     return f"{true}/{len(gates)}"
 
 
-def _cells(pod: Object, now_s: float) -> list[Any]:
+def _cells(pod: Object, now_s: float) -> Row:
     tally = _tally(pod)
     total = len(spec(pod).get("containers") or ()) + len(_sidecars(pod))
     restarts = str(tally.restarts)
@@ -141,17 +139,17 @@ def _cells(pod: Object, now_s: float) -> list[Any]:
         restarts += f" ({human_duration(now_s - tally.last_restart_s)} ago)"
     ips = status(pod).get("podIPs") or ()
     ip = (ips[0].get("ip") if ips else status(pod).get("podIP")) or NONE
-    return [
-        name(pod),
-        f"{tally.ready}/{total}",
-        tally.reason,
-        restarts,
-        age(pod, now_s),
-        ip,
-        spec(pod).get("nodeName") or NONE,
-        status(pod).get("nominatedNodeName") or NONE,
-        _gates(pod),
-    ]
+    return {
+        "Name": name(pod),
+        "Ready": f"{tally.ready}/{total}",
+        "Status": tally.reason,
+        "Restarts": restarts,
+        "Age": age(pod, now_s),
+        "+IP": ip,
+        "+Node": spec(pod).get("nodeName") or NONE,
+        "+Nominated Node": status(pod).get("nominatedNodeName") or NONE,
+        "+Readiness Gates": _gates(pod),
+    }
 
 
 def _row_conditions(pod: Object) -> list[Object]:
@@ -163,18 +161,4 @@ def _row_conditions(pod: Object) -> list[Object]:
     return [made]
 
 
-POD = Printer(
-    columns(
-        "Name",
-        "Ready",
-        "Status",
-        "Restarts",
-        "Age",
-        "+IP",
-        "+Node",
-        "+Nominated Node",
-        "+Readiness Gates",
-    ),
-    _cells,
-    _row_conditions,
-)
+POD = Printer.of(_cells, _row_conditions)

@@ -1,7 +1,5 @@
 """The ``kubectl get`` table columns of admission policies, flow control and DRA kinds."""
 
-from typing import Any
-
 from kube_actors.api.tables.durations import age
 from kube_actors.api.tables.formatting import (
     NONE,
@@ -13,44 +11,54 @@ from kube_actors.api.tables.formatting import (
     spec,
     status,
 )
-from kube_actors.api.tables.printer import Printer, columns
+from kube_actors.api.tables.printer import Printer, Row
 
 
 def _policy(counted: str) -> Printer:
-    def cells(obj: Object, now_s: float) -> list[Any]:
+    def cells(obj: Object, now_s: float) -> Row:
         found = spec(obj).get("paramKind")
         kind = f"{found.get('apiVersion', '')}/{found.get('kind', '')}" if found else UNSET
-        return [name(obj), len(spec(obj).get(counted) or ()), kind, age(obj, now_s)]
+        return {
+            "Name": name(obj),
+            f"{counted.title()}:integer": len(spec(obj).get(counted) or ()),
+            "ParamKind": kind,
+            "Age": age(obj, now_s),
+        }
 
-    return Printer(columns("Name", f"{counted.title()}:integer", "ParamKind", "Age"), cells)
+    return Printer.of(cells)
 
 
-def _policy_binding(obj: Object, now_s: float) -> list[Any]:
+def _policy_binding(obj: Object, now_s: float) -> Row:
     reference = spec(obj).get("paramRef") or {}
     shown = UNSET
     if reference.get("name"):
         shown = f"{reference.get('namespace') or '*'}/{reference['name']}"
     elif reference.get("selector") is not None:
         shown = selector_text(reference["selector"])
-    return [name(obj), spec(obj).get("policyName", ""), shown, age(obj, now_s)]
+    return {
+        "Name": name(obj),
+        "PolicyName": spec(obj).get("policyName", ""),
+        "ParamRef": shown,
+        "Age": age(obj, now_s),
+    }
 
 
-def _flow_schema(obj: Object, now_s: float) -> list[Any]:
+def _flow_schema(obj: Object, now_s: float) -> Row:
     dangling = "?"
     for each in status(obj).get("conditions") or ():
         if each.get("type") == "Dangling":
             dangling = str(each.get("status"))
-    return [
-        name(obj),
-        (spec(obj).get("priorityLevelConfiguration") or {}).get("name") or NONE,
-        spec(obj).get("matchingPrecedence", 0),
-        (spec(obj).get("distinguisherMethod") or {}).get("type") or NONE,
-        age(obj, now_s),
-        dangling,
-    ]
+    return {
+        "Name": name(obj),
+        "PriorityLevel": (spec(obj).get("priorityLevelConfiguration") or {}).get("name") or NONE,
+        "MatchingPrecedence:integer": spec(obj).get("matchingPrecedence", 0),
+        "DistinguisherMethod": (spec(obj).get("distinguisherMethod") or {}).get("type") or NONE,
+        "Age": age(obj, now_s),
+        "MissingPL": dangling,
+    }
 
 
-def _priority_level(obj: Object, now_s: float) -> list[Any]:
+def _priority_level(obj: Object, now_s: float) -> Row:
     shares = queues = hand = length = NONE
     level = spec(obj).get("limited") or spec(obj).get("exempt") or {}
     if level.get("nominalConcurrencyShares") is not None:
@@ -60,7 +68,15 @@ def _priority_level(obj: Object, now_s: float) -> list[Any]:
         queues, hand, length = (
             str(queuing.get(field, 0)) for field in ("queues", "handSize", "queueLengthLimit")
         )
-    return [name(obj), spec(obj).get("type", ""), shares, queues, hand, length, age(obj, now_s)]
+    return {
+        "Name": name(obj),
+        "Type": spec(obj).get("type", ""),
+        "NominalConcurrencyShares": shares,
+        "Queues": queues,
+        "HandSize": hand,
+        "QueueLengthLimit": length,
+        "Age": age(obj, now_s),
+    }
 
 
 def _claim_state(obj: Object) -> str:
@@ -73,51 +89,32 @@ def _claim_state(obj: Object) -> str:
     return ",".join(words)
 
 
-def _resource_claim(obj: Object, now_s: float) -> list[Any]:
-    return [name(obj), _claim_state(obj), age(obj, now_s)]
+def _resource_claim(obj: Object, now_s: float) -> Row:
+    return {"Name": name(obj), "State": _claim_state(obj), "Age": age(obj, now_s)}
 
 
-def _resource_slice(obj: Object, now_s: float) -> list[Any]:
+def _resource_slice(obj: Object, now_s: float) -> Row:
     found = spec(obj)
     pool = (found.get("pool") or {}).get("name", "")
-    return [name(obj), found.get("nodeName", ""), found.get("driver", ""), pool, age(obj, now_s)]
+    return {
+        "Name": name(obj),
+        "Node": found.get("nodeName", ""),
+        "Driver": found.get("driver", ""),
+        "Pool": pool,
+        "Age": age(obj, now_s),
+    }
 
 
 _ADMISSION = "admissionregistration.k8s.io"
 _FLOW = "flowcontrol.apiserver.k8s.io"
-_BINDING = Printer(columns("Name", "PolicyName", "ParamRef", "Age"), _policy_binding)
+_BINDING = Printer.of(_policy_binding)
 PRINTERS = {
     (_ADMISSION, "validatingadmissionpolicies"): _policy("validations"),
     (_ADMISSION, "mutatingadmissionpolicies"): _policy("mutations"),
     (_ADMISSION, "validatingadmissionpolicybindings"): _BINDING,
     (_ADMISSION, "mutatingadmissionpolicybindings"): _BINDING,
-    (_FLOW, "flowschemas"): Printer(
-        columns(
-            "Name",
-            "PriorityLevel",
-            "MatchingPrecedence:integer",
-            "DistinguisherMethod",
-            "Age",
-            "MissingPL",
-        ),
-        _flow_schema,
-    ),
-    (_FLOW, "prioritylevelconfigurations"): Printer(
-        columns(
-            "Name",
-            "Type",
-            "NominalConcurrencyShares",
-            "Queues",
-            "HandSize",
-            "QueueLengthLimit",
-            "Age",
-        ),
-        _priority_level,
-    ),
-    ("resource.k8s.io", "resourceclaims"): Printer(
-        columns("Name", "State", "Age"), _resource_claim
-    ),
-    ("resource.k8s.io", "resourceslices"): Printer(
-        columns("Name", "Node", "Driver", "Pool", "Age"), _resource_slice
-    ),
+    (_FLOW, "flowschemas"): Printer.of(_flow_schema),
+    (_FLOW, "prioritylevelconfigurations"): Printer.of(_priority_level),
+    ("resource.k8s.io", "resourceclaims"): Printer.of(_resource_claim),
+    ("resource.k8s.io", "resourceslices"): Printer.of(_resource_slice),
 }

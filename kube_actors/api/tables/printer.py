@@ -6,6 +6,8 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 
 Object = dict[str, Any]
+Row = dict[str, Any]
+"""An object's cells by column heading, in the syntax of ``columns``."""
 Cells = Callable[[Object, float], list[Any]]
 Conditions = Callable[[Object], list[Object]]
 
@@ -58,6 +60,18 @@ class Printer:
     columns: Sequence[Column]
     cells: Cells
     conditions: Conditions = _no_conditions
+
+    @classmethod
+    def of(
+        cls, row: Callable[[Object, float], Row], conditions: Conditions = _no_conditions
+    ) -> "Printer":
+        """Build a printer from a function that returns an object's cells by column heading.
+
+        It must return the same headings for every object, including an empty one.
+        """
+        return cls(
+            columns(*row({}, 0)), lambda obj, now_s: list(row(obj, now_s).values()), conditions
+        )
 
     def definitions(self) -> list[Object]:
         """Return the definitions of all columns, including the wide-only ones."""

@@ -1,20 +1,18 @@
 """Registry of table printers by kind."""
 
-from typing import Any
-
 from kube_actors.api.kinds import Kind
 from kube_actors.api.tables import configuration, networking, nodes, pods, policies, workloads
 from kube_actors.api.tables.custom import printer_of_custom
 from kube_actors.api.tables.durations import age
 from kube_actors.api.tables.formatting import Object, name
-from kube_actors.api.tables.printer import Printer, columns
+from kube_actors.api.tables.printer import Printer, Row
 
 
-def _name_and_age(obj: Object, now_s: float) -> list[Any]:
-    return [name(obj), age(obj, now_s)]
+def _name_and_age(obj: Object, now_s: float) -> Row:
+    return {"Name": name(obj), "Age": age(obj, now_s)}
 
 
-GENERIC = Printer(columns("Name", "Age"), _name_and_age)
+GENERIC = Printer.of(_name_and_age)
 _PRINTERS: dict[tuple[str, str], Printer] = {
     ("", "pods"): pods.POD,
     **workloads.PRINTERS,

@@ -1,7 +1,6 @@
 """Table columns of workloads: Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs."""
 
 from itertools import chain, repeat
-from typing import Any
 
 from kube_actors.api.conditions import has_condition
 from kube_actors.api.tables.durations import age, human_duration, parse_time, since
@@ -19,60 +18,64 @@ from kube_actors.api.tables.formatting import (
     spec,
     status,
 )
-from kube_actors.api.tables.printer import Printer, columns
+from kube_actors.api.tables.printer import Printer, Row
 
 
-def _wide(obj: Object) -> list[Any]:
-    selector = selector_text(spec(obj).get("selector"))
-    return [*containers_and_images(pod_template(obj)), selector]
+def _containers(obj: Object) -> Row:
+    names, images = containers_and_images(pod_template(obj))
+    return {"+Containers": names, "+Images": images}
 
 
-def _deployment(obj: Object, now_s: float) -> list[Any]:
+def _wide(obj: Object) -> Row:
+    return {**_containers(obj), "+Selector": selector_text(spec(obj).get("selector"))}
+
+
+def _deployment(obj: Object, now_s: float) -> Row:
     found = status(obj)
-    return [
-        name(obj),
-        f"{number(found, 'readyReplicas')}/{number(spec(obj), 'replicas')}",
-        number(found, "updatedReplicas"),
-        number(found, "availableReplicas"),
-        age(obj, now_s),
-        *_wide(obj),
-    ]
+    return {
+        "Name": name(obj),
+        "Ready": f"{number(found, 'readyReplicas')}/{number(spec(obj), 'replicas')}",
+        "Up-to-date:integer": number(found, "updatedReplicas"),
+        "Available:integer": number(found, "availableReplicas"),
+        "Age": age(obj, now_s),
+        **_wide(obj),
+    }
 
 
-def _replica_set(obj: Object, now_s: float) -> list[Any]:
+def _replica_set(obj: Object, now_s: float) -> Row:
     found = status(obj)
-    return [
-        name(obj),
-        number(spec(obj), "replicas"),
-        number(found, "replicas"),
-        number(found, "readyReplicas"),
-        age(obj, now_s),
-        *_wide(obj),
-    ]
+    return {
+        "Name": name(obj),
+        "Desired:integer": number(spec(obj), "replicas"),
+        "Current:integer": number(found, "replicas"),
+        "Ready:integer": number(found, "readyReplicas"),
+        "Age": age(obj, now_s),
+        **_wide(obj),
+    }
 
 
-def _replication_controller(obj: Object, now_s: float) -> list[Any]:
-    return [*_replica_set(obj, now_s)[:-1], labels_text(spec(obj).get("selector"))]
+def _replication_controller(obj: Object, now_s: float) -> Row:
+    return {**_replica_set(obj, now_s), "+Selector": labels_text(spec(obj).get("selector"))}
 
 
-def _stateful_set(obj: Object, now_s: float) -> list[Any]:
+def _stateful_set(obj: Object, now_s: float) -> Row:
     ready = f"{number(status(obj), 'readyReplicas')}/{number(spec(obj), 'replicas')}"
-    return [name(obj), ready, age(obj, now_s), *containers_and_images(pod_template(obj))]
+    return {"Name": name(obj), "Ready": ready, "Age": age(obj, now_s), **_containers(obj)}
 
 
-def _daemon_set(obj: Object, now_s: float) -> list[Any]:
+def _daemon_set(obj: Object, now_s: float) -> Row:
     found = status(obj)
-    return [
-        name(obj),
-        number(found, "desiredNumberScheduled"),
-        number(found, "currentNumberScheduled"),
-        number(found, "numberReady"),
-        number(found, "updatedNumberScheduled"),
-        number(found, "numberAvailable"),
-        labels_text(spec(pod_template(obj)).get("nodeSelector")),
-        age(obj, now_s),
-        *_wide(obj),
-    ]
+    return {
+        "Name": name(obj),
+        "Desired:integer": number(found, "desiredNumberScheduled"),
+        "Current:integer": number(found, "currentNumberScheduled"),
+        "Ready:integer": number(found, "numberReady"),
+        "Up-to-date:integer": number(found, "updatedNumberScheduled"),
+        "Available:integer": number(found, "numberAvailable"),
+        "Node Selector": labels_text(spec(pod_template(obj)).get("nodeSelector")),
+        "Age": age(obj, now_s),
+        **_wide(obj),
+    }
 
 
 def _job_status(obj: Object) -> str:
@@ -103,47 +106,53 @@ def _job_duration(obj: Object, now_s: float) -> str:
     return human_duration((now_s if ended_s is None else ended_s) - started_s)
 
 
-def _job(obj: Object, now_s: float) -> list[Any]:
-    return [
-        name(obj),
-        _job_status(obj),
-        _job_completions(obj),
-        _job_duration(obj, now_s),
-        age(obj, now_s),
-        *_wide(obj),
-    ]
+def _job(obj: Object, now_s: float) -> Row:
+    return {
+        "Name": name(obj),
+        "Status": _job_status(obj),
+        "Completions": _job_completions(obj),
+        "Duration": _job_duration(obj, now_s),
+        "Age": age(obj, now_s),
+        **_wide(obj),
+    }
 
 
-def _cron_job(obj: Object, now_s: float) -> list[Any]:
+def _cron_job(obj: Object, now_s: float) -> Row:
     template = spec(obj).get("jobTemplate") or {}
     suspend = spec(obj).get("suspend")
     last = status(obj).get("lastScheduleTime")
-    return [
-        name(obj),
-        spec(obj).get("schedule", ""),
-        spec(obj).get("timeZone") or NONE,
-        UNSET if suspend is None else str(bool(suspend)),
-        len(status(obj).get("active") or ()),
-        since(last, now_s) if last else NONE,
-        age(obj, now_s),
-        *containers_and_images(pod_template(template)),
-        selector_text(spec(template).get("selector")),
-    ]
+    return {
+        "Name": name(obj),
+        "Schedule": spec(obj).get("schedule", ""),
+        "Timezone": spec(obj).get("timeZone") or NONE,
+        "Suspend:boolean": UNSET if suspend is None else str(bool(suspend)),
+        "Active:integer": len(status(obj).get("active") or ()),
+        "Last Schedule": since(last, now_s) if last else NONE,
+        "Age": age(obj, now_s),
+        **_wide(template),
+    }
 
 
-def _pod_template(obj: Object, now_s: float) -> list[Any]:
+def _pod_template(obj: Object, now_s: float) -> Row:
     template = obj.get("template") or {}
-    return [name(obj), *containers_and_images(template), labels_text(meta(template).get("labels"))]
+    names, images = containers_and_images(template)
+    labels = labels_text(meta(template).get("labels"))
+    return {"Name": name(obj), "Containers": names, "Images": images, "Pod Labels": labels}
 
 
-def _controller_revision(obj: Object, now_s: float) -> list[Any]:
+def _controller_revision(obj: Object, now_s: float) -> Row:
     owner = next((each for each in meta(obj).get("ownerReferences") or () if each), None)
     controller = NONE
     if owner and owner.get("controller"):
         group = owner["apiVersion"].rpartition("/")[0]
         kind = owner["kind"].lower()
         controller = f"{kind}.{group}/{owner['name']}" if group else f"{kind}/{owner['name']}"
-    return [name(obj), controller, number(obj, "revision"), age(obj, now_s)]
+    return {
+        "Name": name(obj),
+        "Controller": controller,
+        "Revision:integer": number(obj, "revision"),
+        "Age": age(obj, now_s),
+    }
 
 
 def _metric(metric: Object, measured: Object) -> str:
@@ -178,86 +187,42 @@ def _autoscaler_targets(obj: Object) -> str:
     return ", ".join(shown[:2]) + more
 
 
-def _autoscaler(obj: Object, now_s: float) -> list[Any]:
+def _autoscaler(obj: Object, now_s: float) -> Row:
     target = spec(obj).get("scaleTargetRef") or {}
     least = spec(obj).get("minReplicas")
-    return [
-        name(obj),
-        f"{target.get('kind', '')}/{target.get('name', '')}",
-        _autoscaler_targets(obj),
-        UNSET if least is None else str(least),
-        number(spec(obj), "maxReplicas"),
-        number(status(obj), "currentReplicas"),
-        age(obj, now_s),
-    ]
+    return {
+        "Name": name(obj),
+        "Reference": f"{target.get('kind', '')}/{target.get('name', '')}",
+        "Targets": _autoscaler_targets(obj),
+        "MinPods": UNSET if least is None else str(least),
+        "MaxPods:integer": number(spec(obj), "maxReplicas"),
+        "Replicas:integer": number(status(obj), "currentReplicas"),
+        "Age": age(obj, now_s),
+    }
 
 
-_WIDE = ("+Containers", "+Images", "+Selector")
-_COUNTS = ("Desired:integer", "Current:integer", "Ready:integer")
 PRINTERS = {
-    ("apps", "deployments"): Printer(
-        columns("Name", "Ready", "Up-to-date:integer", "Available:integer", "Age", *_WIDE),
-        _deployment,
-    ),
-    ("apps", "replicasets"): Printer(columns("Name", *_COUNTS, "Age", *_WIDE), _replica_set),
-    ("", "replicationcontrollers"): Printer(
-        columns("Name", *_COUNTS, "Age", *_WIDE), _replication_controller
-    ),
-    ("apps", "statefulsets"): Printer(
-        columns("Name", "Ready", "Age", "+Containers", "+Images"), _stateful_set
-    ),
-    ("apps", "daemonsets"): Printer(
-        columns(
-            "Name",
-            *_COUNTS,
-            "Up-to-date:integer",
-            "Available:integer",
-            "Node Selector",
-            "Age",
-            *_WIDE,
-        ),
-        _daemon_set,
-    ),
-    ("batch", "jobs"): Printer(
-        columns("Name", "Status", "Completions", "Duration", "Age", *_WIDE), _job
-    ),
-    ("batch", "cronjobs"): Printer(
-        columns(
-            "Name",
-            "Schedule",
-            "Timezone",
-            "Suspend:boolean",
-            "Active:integer",
-            "Last Schedule",
-            "Age",
-            *_WIDE,
-        ),
-        _cron_job,
-    ),
-    ("", "podtemplates"): Printer(
-        columns("Name", "Containers", "Images", "Pod Labels"), _pod_template
-    ),
-    ("apps", "controllerrevisions"): Printer(
-        columns("Name", "Controller", "Revision:integer", "Age"), _controller_revision
-    ),
-    ("autoscaling", "horizontalpodautoscalers"): Printer(
-        columns(
-            "Name",
-            "Reference",
-            "Targets",
-            "MinPods",
-            "MaxPods:integer",
-            "Replicas:integer",
-            "Age",
-        ),
-        _autoscaler,
-    ),
+    ("apps", "deployments"): Printer.of(_deployment),
+    ("apps", "replicasets"): Printer.of(_replica_set),
+    ("", "replicationcontrollers"): Printer.of(_replication_controller),
+    ("apps", "statefulsets"): Printer.of(_stateful_set),
+    ("apps", "daemonsets"): Printer.of(_daemon_set),
+    ("batch", "jobs"): Printer.of(_job),
+    ("batch", "cronjobs"): Printer.of(_cron_job),
+    ("", "podtemplates"): Printer.of(_pod_template),
+    ("apps", "controllerrevisions"): Printer.of(_controller_revision),
+    ("autoscaling", "horizontalpodautoscalers"): Printer.of(_autoscaler),
 }
 
 
-def _scale(obj: Object, now_s: float) -> list[Any]:
-    counts = (obj[part].get("replicas", 0) for part in ("spec", "status"))
-    return [name(obj), *counts, age(obj, now_s)]
+def _scale(obj: Object, now_s: float) -> Row:
+    desired, available = spec(obj).get("replicas", 0), status(obj).get("replicas", 0)
+    return {
+        "Name": name(obj),
+        "Desired:integer": desired,
+        "Available:integer": available,
+        "Age": age(obj, now_s),
+    }
 
 
-SCALES = Printer(columns("Name", "Desired:integer", "Available:integer", "Age"), _scale)
+SCALES = Printer.of(_scale)
