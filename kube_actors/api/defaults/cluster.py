@@ -196,7 +196,8 @@ def admission_policy_binding(tree: Tree) -> Tree:
     return edited_at(tree, ("spec", "matchResources"), _constraints)
 
 
-def _definition_spec(spec: Tree) -> Tree:
+def definition_spec(spec: Tree) -> Tree:
+    """Default a CRD's singular name and list kind, and its conversion strategy to None."""
     names = spec.get("names") or {}
     kind = names.get("kind", "")
     if kind:
@@ -205,11 +206,6 @@ def _definition_spec(spec: Tree) -> Tree:
     if spec.get("conversion") is None:
         spec = replaced(spec, "conversion", {"strategy": "None"})
     return edited_at(spec, ("conversion", "webhook", "clientConfig", "service"), _filling(port=443))
-
-
-def custom_resource_definition(tree: Tree) -> Tree:
-    """Default a CRD's singular name and list kind, and its conversion strategy to None."""
-    return edited(tree, "spec", _definition_spec)
 
 
 def api_service(tree: Tree) -> Tree:
@@ -222,7 +218,8 @@ def flow_schema(tree: Tree) -> Tree:
     return edited(tree, "spec", lambda spec: nonzero(spec, {"matchingPrecedence": 1000}))
 
 
-def _priority_level_spec(spec: Tree) -> Tree:
+def priority_level_spec(spec: Tree) -> Tree:
+    """Default a PriorityLevelConfiguration's shares and queuing parameters."""
     spec = edited(spec, "limited", _filling(nominalConcurrencyShares=30, lendablePercent=0))
     spec = edited(spec, "exempt", _filling(nominalConcurrencyShares=0, lendablePercent=0))
     return edited_at(
@@ -230,11 +227,6 @@ def _priority_level_spec(spec: Tree) -> Tree:
         ("limited", "limitResponse", "queuing"),
         lambda each: nonzero(each, {"queues": 64, "handSize": 8, "queueLengthLimit": 50}),
     )
-
-
-def priority_level(tree: Tree) -> Tree:
-    """Default a PriorityLevelConfiguration's shares and queuing parameters."""
-    return edited(tree, "spec", _priority_level_spec)
 
 
 def _device_request(tree: Tree) -> Tree:

@@ -87,7 +87,11 @@ def _policy_rule(rule: Tree) -> Tree:
     return edited_each(rule, "ports", _endpoint_port)
 
 
-def _network_policy_spec(spec: Tree) -> Tree:
+def network_policy_spec(spec: Tree) -> Tree:
+    """Apply a NetworkPolicy's defaults.
+
+    ``policyTypes`` defaults to Ingress, plus Egress if the policy has egress rules.
+    """
     if not spec.get("policyTypes"):
         types = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
         spec = {**spec, "policyTypes": types}
@@ -95,18 +99,6 @@ def _network_policy_spec(spec: Tree) -> Tree:
     return edited_each(spec, "egress", _policy_rule)
 
 
-def network_policy(tree: Tree) -> Tree:
-    """Apply a NetworkPolicy's defaults.
-
-    ``policyTypes`` defaults to Ingress, plus Egress if the policy has egress rules.
-    """
-    return edited(tree, "spec", _network_policy_spec)
-
-
 def ingress_class(tree: Tree) -> Tree:
     """Default the scope of an IngressClass's parameters."""
-
-    def parameters(spec: Tree) -> Tree:
-        return edited(spec, "parameters", lambda each: filled(each, {"scope": "Cluster"}))
-
-    return edited(tree, "spec", parameters)
+    return edited_at(tree, ("spec", "parameters"), lambda each: filled(each, {"scope": "Cluster"}))

@@ -5,17 +5,21 @@ is idempotent and never mutates its argument. Defaults that need a clock, an add
 object belong to admission instead.
 """
 
-from collections.abc import Callable
-
+from kube_actors.api.copy_on_write import Edit, edited
 from kube_actors.api.defaults import cluster, network, pods, workloads
 from kube_actors.api.defaults.zero_values import held
 from kube_actors.api.kinds import Kind, Object
 
 _ADMISSION = "admissionregistration.k8s.io/v1"
 
-_RULES: dict[tuple[str, str], Callable[[Object], Object]] = {
+
+def _in_spec(edit: Edit) -> Edit:
+    return lambda obj: edited(obj, "spec", edit)
+
+
+_RULES: dict[tuple[str, str], Edit] = {
     ("v1", "Pod"): pods.pod,
-    ("v1", "PodTemplate"): workloads.pod_template,
+    ("v1", "PodTemplate"): workloads.with_template,
     ("v1", "ReplicationController"): workloads.replication_controller,
     ("v1", "Service"): network.service,
     ("v1", "Endpoints"): network.endpoints,
@@ -25,16 +29,16 @@ _RULES: dict[tuple[str, str], Callable[[Object], Object]] = {
     ("v1", "LimitRange"): cluster.limit_range,
     ("v1", "PersistentVolume"): cluster.persistent_volume,
     ("v1", "PersistentVolumeClaim"): cluster.persistent_volume_claim,
-    ("apps/v1", "Deployment"): workloads.deployment,
+    ("apps/v1", "Deployment"): _in_spec(workloads.deployment_spec),
     ("apps/v1", "ReplicaSet"): workloads.replica_set,
-    ("apps/v1", "StatefulSet"): workloads.stateful_set,
-    ("apps/v1", "DaemonSet"): workloads.daemon_set,
+    ("apps/v1", "StatefulSet"): _in_spec(workloads.stateful_set_spec),
+    ("apps/v1", "DaemonSet"): _in_spec(workloads.daemon_set_spec),
     ("batch/v1", "Job"): workloads.job,
-    ("batch/v1", "CronJob"): workloads.cron_job,
-    ("autoscaling/v2", "HorizontalPodAutoscaler"): workloads.autoscaler,
+    ("batch/v1", "CronJob"): _in_spec(workloads.cron_job_spec),
+    ("autoscaling/v2", "HorizontalPodAutoscaler"): _in_spec(workloads.autoscaler_spec),
     ("autoscaling/v1", "HorizontalPodAutoscaler"): workloads.autoscaler_v1,
     ("discovery.k8s.io/v1", "EndpointSlice"): network.endpoint_slice,
-    ("networking.k8s.io/v1", "NetworkPolicy"): network.network_policy,
+    ("networking.k8s.io/v1", "NetworkPolicy"): _in_spec(network.network_policy_spec),
     ("networking.k8s.io/v1", "IngressClass"): network.ingress_class,
     ("rbac.authorization.k8s.io/v1", "RoleBinding"): cluster.role_binding,
     ("rbac.authorization.k8s.io/v1", "ClusterRoleBinding"): cluster.role_binding,
@@ -47,10 +51,12 @@ _RULES: dict[tuple[str, str], Callable[[Object], Object]] = {
     (_ADMISSION, "ValidatingAdmissionPolicy"): cluster.admission_policy,
     (_ADMISSION, "MutatingAdmissionPolicyBinding"): cluster.admission_policy_binding,
     (_ADMISSION, "ValidatingAdmissionPolicyBinding"): cluster.admission_policy_binding,
-    ("apiextensions.k8s.io/v1", "CustomResourceDefinition"): cluster.custom_resource_definition,
+    ("apiextensions.k8s.io/v1", "CustomResourceDefinition"): _in_spec(cluster.definition_spec),
     ("apiregistration.k8s.io/v1", "APIService"): cluster.api_service,
     ("flowcontrol.apiserver.k8s.io/v1", "FlowSchema"): cluster.flow_schema,
-    ("flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration"): cluster.priority_level,
+    ("flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration"): _in_spec(
+        cluster.priority_level_spec
+    ),
     ("resource.k8s.io/v1", "ResourceClaim"): cluster.resource_claim,
     ("resource.k8s.io/v1", "ResourceClaimTemplate"): cluster.resource_claim_template,
 }

@@ -14,12 +14,14 @@ from kube_actors.api.copy_on_write import (
     nonzero,
     replaced,
 )
-from kube_actors.api.defaults.pods import claim_spec, template
+from kube_actors.api.defaults.cluster import persistent_volume_claim
+from kube_actors.api.defaults.pods import template
 
 _INT32_MAX = 2147483647
 
 
-def _with_template(spec: Tree) -> Tree:
+def with_template(spec: Tree) -> Tree:
+    """Apply the pod template defaults to the ``template`` of a workload spec or a PodTemplate."""
     return edited(spec, "template", template)
 
 
@@ -30,47 +32,43 @@ def _rolling(strategy: Tree, rolling: dict[str, Any]) -> Tree:
     return replaced(strategy, "rollingUpdate", filled(strategy.get("rollingUpdate") or {}, rolling))
 
 
-def _deployment_spec(spec: Tree) -> Tree:
-    spec = filled(spec, {"replicas": 1, "revisionHistoryLimit": 10, "progressDeadlineSeconds": 600})
-    rolling = {"maxUnavailable": "25%", "maxSurge": "25%"}
-    strategy = _rolling(spec.get("strategy") or {}, rolling)
-    return _with_template(replaced(spec, "strategy", strategy))
-
-
-def deployment(tree: Tree) -> Tree:
+def deployment_spec(spec: Tree) -> Tree:
     """Apply a Deployment's defaults.
 
     They include one replica, a rolling update with 25% ``maxSurge`` and ``maxUnavailable``, and a
     progress deadline of 600 seconds.
     """
-    return edited(tree, "spec", _deployment_spec)
+    spec = filled(spec, {"replicas": 1, "revisionHistoryLimit": 10, "progressDeadlineSeconds": 600})
+    rolling = {"maxUnavailable": "25%", "maxSurge": "25%"}
+    strategy = _rolling(spec.get("strategy") or {}, rolling)
+    return with_template(replaced(spec, "strategy", strategy))
 
 
 def replica_set(tree: Tree) -> Tree:
     """Apply a ReplicaSet's defaults: one replica, and the defaults of its pod template."""
-    return edited(tree, "spec", lambda spec: _with_template(filled(spec, {"replicas": 1})))
+    return edited(tree, "spec", lambda spec: with_template(filled(spec, {"replicas": 1})))
 
 
-def _daemon_set_spec(spec: Tree) -> Tree:
+def daemon_set_spec(spec: Tree) -> Tree:
+    """Apply a DaemonSet's defaults, which include rolling updates of one pod at a time."""
     spec = filled(spec, {"revisionHistoryLimit": 10})
     rolling = {"maxUnavailable": 1, "maxSurge": 0}
     strategy = _rolling(spec.get("updateStrategy") or {}, rolling)
-    return _with_template(replaced(spec, "updateStrategy", strategy))
-
-
-def daemon_set(tree: Tree) -> Tree:
-    """Apply a DaemonSet's defaults, which include rolling updates of one pod at a time."""
-    return edited(tree, "spec", _daemon_set_spec)
+    return with_template(replaced(spec, "updateStrategy", strategy))
 
 
 def _claim_template(tree: Tree) -> Tree:
     if (tree.get("apiVersion"), tree.get("kind")) != ("v1", "PersistentVolumeClaim"):
         tree = {**tree, "apiVersion": "v1", "kind": "PersistentVolumeClaim"}
-    tree = edited(tree, "spec", claim_spec)
-    return replaced(tree, "status", filled(tree.get("status") or {}, {"phase": "Pending"}))
+    return persistent_volume_claim(tree)
 
 
-def _stateful_set_spec(spec: Tree) -> Tree:
+def stateful_set_spec(spec: Tree) -> Tree:
+    """Apply a StatefulSet's defaults.
+
+    They include OrderedReady pod management, rolling updates, and retaining its
+    PersistentVolumeClaims.
+    """
     spec = filled(
         spec,
         {"podManagementPolicy": "OrderedReady", "replicas": 1, "revisionHistoryLimit": 10},
@@ -86,16 +84,7 @@ def _stateful_set_spec(spec: Tree) -> Tree:
     )
     spec = replaced(spec, "updateStrategy", strategy)
     spec = replaced(spec, "persistentVolumeClaimRetentionPolicy", kept)
-    return _with_template(edited_each(spec, "volumeClaimTemplates", _claim_template))
-
-
-def stateful_set(tree: Tree) -> Tree:
-    """Apply a StatefulSet's defaults.
-
-    They include OrderedReady pod management, rolling updates, and retaining its
-    PersistentVolumeClaims.
-    """
-    return edited(tree, "spec", _stateful_set_spec)
+    return with_template(edited_each(spec, "volumeClaimTemplates", _claim_template))
 
 
 def _labels_from_template(tree: Tree) -> Tree:
@@ -115,7 +104,7 @@ def replication_controller(tree: Tree) -> Tree:
         labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
         if labels and not spec.get("selector"):
             spec = {**spec, "selector": labels}
-        return _with_template(filled(spec, {"replicas": 1}))
+        return with_template(filled(spec, {"replicas": 1}))
 
     return edited(tree, "spec", spec_of)
 
@@ -148,7 +137,7 @@ def _within_job(spec: Tree) -> Tree:
     spec = edited(
         spec, "podFailurePolicy", lambda policy: edited_each(policy, "rules", _failure_rule)
     )
-    return _with_template(spec)
+    return with_template(spec)
 
 
 def job(tree: Tree) -> Tree:
@@ -159,7 +148,11 @@ def job(tree: Tree) -> Tree:
     return edited(_labels_from_template(tree), "spec", _job_spec)
 
 
-def _cron_job_spec(spec: Tree) -> Tree:
+def cron_job_spec(spec: Tree) -> Tree:
+    """Apply a CronJob's defaults.
+
+    Concurrent runs are allowed, and the history keeps three successful Jobs and one failed Job.
+    """
     spec = filled(
         spec,
         {
@@ -170,19 +163,6 @@ def _cron_job_spec(spec: Tree) -> Tree:
         },
     )
     return edited_at(spec, ("jobTemplate", "spec"), _within_job)
-
-
-def cron_job(tree: Tree) -> Tree:
-    """Apply a CronJob's defaults.
-
-    Concurrent runs are allowed, and the history keeps three successful Jobs and one failed Job.
-    """
-    return edited(tree, "spec", _cron_job_spec)
-
-
-def pod_template(tree: Tree) -> Tree:
-    """Apply the pod template defaults to the ``template`` of a PodTemplate object."""
-    return _with_template(tree)
 
 
 _CPU_METRIC = {
@@ -211,20 +191,16 @@ def _behavior(tree: Tree) -> Tree:
     return replaced(tree, "scaleDown", filled(tree.get("scaleDown") or {}, _SCALE_DOWN))
 
 
-def _autoscaler_spec(spec: Tree) -> Tree:
-    spec = filled(spec, {"minReplicas": 1})
-    if not spec.get("metrics"):
-        spec = {**spec, "metrics": [_CPU_METRIC]}
-    return edited(spec, "behavior", _behavior)
-
-
-def autoscaler(tree: Tree) -> Tree:
+def autoscaler_spec(spec: Tree) -> Tree:
     """Apply the defaults of an autoscaling/v2 HorizontalPodAutoscaler.
 
     Without metrics, it targets 80% CPU utilization. Scaling policies are filled in only if it has a
     ``behavior``.
     """
-    return edited(tree, "spec", _autoscaler_spec)
+    spec = filled(spec, {"minReplicas": 1})
+    if not spec.get("metrics"):
+        spec = {**spec, "metrics": [_CPU_METRIC]}
+    return edited(spec, "behavior", _behavior)
 
 
 def autoscaler_v1(tree: Tree) -> Tree:
