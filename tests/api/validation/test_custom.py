@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -292,3 +293,12 @@ def test_an_integer_is_what_go_can_hold_as_one(schema: dict[str, Any], wanted: s
         assert said({"type": "number"}, value) == []
     for value in (2**63 - 1, -(2**63), 2.0**53 - 1):
         assert said(schema, value) == []
+
+
+def test_an_exclusive_bound_does_not_hide_the_range_of_the_format():
+    size = {"type": "integer", "format": "int32", "minimum": 0, "exclusiveMinimum": True}
+    spec = {"type": "object", "properties": {"size": size}}
+    definition = {"type": "object", "properties": {"spec": spec}}
+    kind = evolve(WIDGET, schema="widgets.example.com/v1#int32", definition=definition)
+    assert not list(validate_create(kind, widget(size=1)))
+    assert "int32" in str(list(validate_create(kind, widget(size=2**40))))

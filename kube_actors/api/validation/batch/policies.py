@@ -104,7 +104,7 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
     if count is None and indexes is None:
         detail = "at least one of succeededCount or succeededIndexes must be specified"
         yield Cause.required(path, detail)
-    named = 0
+    named = None
     if indexes is not None:
         if len(indexes) > _INDEXES_CHARS_MAX:
             yield Cause.too_long(f"{path}.succeededIndexes", _INDEXES_CHARS_MAX)
@@ -119,7 +119,7 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
         (completions, "the number of specified completions"),
         (named, "the number of indexes in the specified succeededIndexes field"),
     ):
-        if count > limit and (limit is completions or indexes is not None):
+        if limit is not None and count > limit:
             detail = f"must be less than or equal to {limit} ({meaning})"
             yield Cause.invalid(f"{path}.succeededCount", count, detail)
 

@@ -104,7 +104,9 @@ def _number(schema: Schema) -> Fits:
     least = INT64[0] if low is None else max(low, INT64[0])
     most = INT64[-1] if high is None else min(high, INT64[-1])
     if schema.get("exclusiveMinimum") or schema.get("exclusiveMaximum"):
-        return lambda value: type(value) in types and least < value < most
+        return lambda value: (
+            type(value) in types and least < value < most and in_range(checked, value)
+        )
     if checked not in ("int32", "float"):
         return lambda value: type(value) in types and least <= value <= most
     return lambda value: (
