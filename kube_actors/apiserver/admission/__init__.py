@@ -4,13 +4,9 @@ Plugins are plain functions of the object and the current watch cache. They run 
 and reject by raising the same ``StatusError`` as Kubernetes.
 """
 
+from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing
-from kube_actors.apiserver.admission.chain import (
-    Admission,
-    admit_create,
-    admit_update,
-    changeable,
-)
+from kube_actors.apiserver.admission.chain import changeable, run_plugins
 from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
 from kube_actors.apiserver.admission.keyed_lock import KeyedLock
@@ -35,8 +31,7 @@ __all__ = [
     "KeyedLock",
     "MatchConditionError",
     "admission_values",
-    "admit_create",
-    "admit_update",
+    "run_plugins",
     "changeable",
     "validate_limits",
     "refuse_immortal",

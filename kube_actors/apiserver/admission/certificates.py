@@ -13,7 +13,7 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from kube_actors.api import Kind, Object, errors
-from kube_actors.apiserver.request import User
+from kube_actors.apiserver.admission.attributes import Admission
 
 _REQUESTS = ("certificates.k8s.io", "certificatesigningrequests")
 _CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
@@ -22,13 +22,13 @@ _VERBS = {"approval": "approve", "status": "sign"}
 _SIGNED = ("certificate", "conditions")
 
 
-def admit(user: User, kind: Kind, obj: Object) -> None:
+def admit(admission: Admission, obj: Object) -> None:
     """Record the authenticated user as the requester in a CertificateSigningRequest's spec.
 
     Whatever the client put into those fields is overwritten. Raises ``StatusError`` 403 for a
     client certificate in the group ``system:masters``.
     """
-    spec = obj.get("spec")
+    spec, user = obj.get("spec"), admission.user
     if not isinstance(spec, dict):
         return
     for field in ("uid", "extra"):
@@ -38,17 +38,17 @@ def admit(user: User, kind: Kind, obj: Object) -> None:
         spec["uid"] = user.uid
     if user.extra:
         spec["extra"] = {key: list(values) for key, values in user.extra}
-    if spec.get("signerName") == _CLIENT_SIGNER and _ALMIGHTY in _organizations(kind, obj):
+    if spec.get("signerName") == _CLIENT_SIGNER and _ALMIGHTY in _organizations(admission, obj):
         detail = f"use of {_CLIENT_SIGNER} signer with {_ALMIGHTY} group is not allowed"
-        raise errors.forbidden(kind, errors.name_of(obj), detail)
+        raise admission.forbidden(obj, detail)
 
 
-def _organizations(kind: Kind, obj: Object) -> list[str]:
+def _organizations(admission: Admission, obj: Object) -> list[str]:
     try:
         subject = subject_asked(obj)
     except ValueError as error:
         detail = f"failed to parse CSR: {error}"
-        raise errors.forbidden(kind, errors.name_of(obj), detail) from None
+        raise admission.forbidden(obj, detail) from None
     return [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
 
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.api import Amounts, Kind, Object, aggregate, errors, pod_amounts, read_amounts
+from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.cache import WatchCache
 
 ANNOTATION = "kubernetes.io/limit-ranger"
@@ -22,12 +23,12 @@ def _ranges(cache: WatchCache, namespace: str) -> Iterator[list[dict[str, Any]]]
             yield (entry.decode().get("spec") or {}).get("limits") or []
 
 
-def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
+def admit(admission: Admission, pod: Object) -> None:
     """Give a pod's containers the default requests and limits of the namespace's LimitRanges.
 
     Only missing values are set, and they are listed in an annotation on the pod.
     """
-    for limits in _ranges(cache, namespace):
+    for limits in _ranges(admission.cache, admission.namespace):
         defaults: dict[str, dict[str, str]] = {"requests": {}, "limits": {}}
         for limit in limits:
             if limit.get("type") == "Container":

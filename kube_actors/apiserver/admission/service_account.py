@@ -8,12 +8,12 @@ kube-apiserver's plugin.
 from random import Random
 from typing import Any
 
-from kube_actors.api import Object, errors
+from kube_actors.api import Object
+from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.admission.mountable_secrets import foreign_secrets
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import generate_name, references
 
-_PODS = errors.Resource("", "pods", "Pod")
 DEFAULT = "default"
 MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _VOLUME = "kube-api-access-"
@@ -35,26 +35,26 @@ _SOURCE = {
 }
 
 
-def admit(cache: WatchCache, namespace: str, pod: Object, random: Random | None) -> None:
+def admit(admission: Admission, pod: Object) -> None:
     """Set the pod's account, token volume and pull secrets; raises ``StatusError`` 403.
 
-    ``random`` is None if the cluster issues no tokens; then none is mounted.
+    If the cluster issues no tokens, none is mounted.
     """
     spec = pod.setdefault("spec", {})
     if references.is_mirror(pod):
-        _check_mirror(pod)
+        _check_mirror(admission, pod)
         return
     name = spec.get("serviceAccountName") or spec.get("serviceAccount") or DEFAULT
     spec["serviceAccountName"] = spec["serviceAccount"] = name
-    account = _account(cache, namespace, name, pod)
-    if random is not None and _mounts_token(account, spec):
-        _mount_token(spec, random)
+    account = _account(admission, name, pod)
+    if admission.config.service_account_key_pem and _mounts_token(account, spec):
+        _mount_token(spec, admission.random)
     if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
         named = account["imagePullSecrets"]
         spec["imagePullSecrets"] = [{"name": each.get("name", "")} for each in named]
     text = next(foreign_secrets(account, spec), "")
     if text:
-        raise _refused(pod, text)
+        raise admission.forbidden(pod, text)
 
 
 def lacks_default(cache: WatchCache, namespace: str) -> bool:
@@ -62,19 +62,15 @@ def lacks_default(cache: WatchCache, namespace: str) -> bool:
     return cache.resource("", "serviceaccounts").get(namespace, DEFAULT) is None
 
 
-def _account(cache: WatchCache, namespace: str, name: str, pod: Object) -> Object:
-    entry = cache.resource("", "serviceaccounts").get(namespace, name)
+def _account(admission: Admission, name: str, pod: Object) -> Object:
+    entry = admission.cache.resource("", "serviceaccounts").get(admission.namespace, name)
     if entry is not None:
         return entry.decode()
     if name == DEFAULT:
         # A controller creates the default account; do not reject a pod that gets there first.
         return {}
-    text = f'service account {namespace}/{name}: serviceaccount "{name}" not found'
-    raise _refused(pod, f"error looking up {text}")
-
-
-def _refused(pod: Object, text: str) -> errors.StatusError:
-    return errors.forbidden(_PODS, errors.name_of(pod), text)
+    text = f'service account {admission.namespace}/{name}: serviceaccount "{name}" not found'
+    raise admission.forbidden(pod, f"error looking up {text}")
 
 
 def _mounts_token(account: Object, spec: Object) -> bool:
@@ -106,7 +102,7 @@ def _mount_token(spec: Object, random: Random) -> None:
         spec["volumes"] = [*volumes, {"name": name, "projected": _SOURCE}]
 
 
-def _check_mirror(pod: Object) -> None:
+def _check_mirror(admission: Admission, pod: Object) -> None:
     # A mirror pod represents a static pod, which gets no credentials from the API.
     spec = pod["spec"]
     if spec.get("serviceAccountName") or spec.get("serviceAccount"):
@@ -117,4 +113,4 @@ def _check_mirror(pod: Object) -> None:
         what = "use ServiceAccountToken volume projections"
     else:
         return
-    raise _refused(pod, f"a mirror pod may not {what}")
+    raise admission.forbidden(pod, f"a mirror pod may not {what}")

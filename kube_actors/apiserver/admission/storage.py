@@ -1,8 +1,8 @@
 """Storage admission plugins: default StorageClass, claim resize and in-use protection."""
 
-from kube_actors.api import Kind, Object, errors
+from kube_actors.api import Object
 from kube_actors.api.storage import size_of
-from kube_actors.apiserver.cache import WatchCache
+from kube_actors.apiserver.admission.attributes import Admission
 
 PROTECTED = {
     "persistentvolumeclaims": "kubernetes.io/pvc-protection",
@@ -13,7 +13,7 @@ PROTECTED = {
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
-def default_class(cache: WatchCache, claim: Object) -> None:
+def default_class(admission: Admission, claim: Object) -> None:
     """Give a PVC the default StorageClass (the first by name) if it omits ``storageClassName``.
 
     An explicit "" is kept.
@@ -21,33 +21,36 @@ def default_class(cache: WatchCache, claim: Object) -> None:
     spec = claim.setdefault("spec", {})
     if "storageClassName" in spec:
         return
-    for entry in cache.resource("storage.k8s.io", "storageclasses").entries():
+    for entry in admission.cache.resource("storage.k8s.io", "storageclasses").entries():
         annotations = entry.decode()["metadata"].get("annotations") or {}
         if annotations.get(_DEFAULT) == "true":
             spec["storageClassName"] = entry.name
             return
 
 
-def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> None:
+def admit_growth(admission: Admission, claim: Object) -> None:
     """Raise ``StatusError`` 403 if a bound PVC grows and its StorageClass allows no expansion.
 
     This is the PersistentVolumeClaimResize plugin.
     """
+    if (old := admission.old) is None:
+        return
     asked, had = (size_of(each["spec"]["resources"].get("requests")) for each in (claim, old))
     if asked <= had or old["status"].get("phase") != "Bound":
         return
-    classes = cache.resource("storage.k8s.io", "storageclasses")
+    classes = admission.cache.resource("storage.k8s.io", "storageclasses")
     entry = classes.get("", old["spec"].get("storageClassName", ""))
     if entry is None or not entry.decode().get("allowVolumeExpansion"):
         text = (
             "only dynamically provisioned pvc can be resized and the storageclass that provisions "
             "the pvc must support resize"
         )
-        raise errors.forbidden(kind, old["metadata"]["name"], text)
+        raise admission.forbidden(old, text)
 
 
-def protect(finalizer: str, obj: Object) -> None:
+def protect(admission: Admission, obj: Object) -> None:
     """Add the StorageObjectInUseProtection finalizer, which a controller removes later."""
+    finalizer = PROTECTED[admission.kind.group_resource]
     finalizers = obj["metadata"].get("finalizers") or []
     if finalizer not in finalizers:
         obj["metadata"]["finalizers"] = [*finalizers, finalizer]

@@ -11,7 +11,7 @@ from kube_actors.actor import Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.apply import Writer, created
 from kube_actors.api.validation import warnings_on_write
-from kube_actors.apiserver.admission import Admission, admit_create, changeable, lacks_default
+from kube_actors.apiserver.admission import changeable, lacks_default
 from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
@@ -148,14 +148,10 @@ def _tracked(call: Call, obj: Object, writer: Writer) -> Object:
 
 async def _prepared(call: Call, obj: Object) -> Object:
     server = call.server
-    admission = Admission(
-        server.cache, server.config, call.user, call.kind, call.namespace, server.random
-    )
     if call.kind.group_resource == "pods" and lacks_default(server.cache, call.namespace):
         # The default ServiceAccount may be too new for the cache, and may disable token mounting.
         await server.read_index.wait()
-    admit = partial(admit_create, admission)
-    obj = await admitting.changed(call, "CREATE", admit, obj)
+    obj = await admitting.changed(call, "CREATE", obj)
     check_namespace(call, obj)
     metadata = obj["metadata"]
     if metadata.get("generateName") and not metadata.get("name"):

@@ -12,12 +12,7 @@ from kube_actors.api.apply import Convert, Writer, is_same, updated
 from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.validation import warnings_on_write
-from kube_actors.apiserver.admission import (
-    Admission,
-    admit_update,
-    restrict_signing,
-    restrict_update,
-)
+from kube_actors.apiserver.admission import restrict_signing, restrict_update
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
 from kube_actors.apiserver.objects import (
@@ -107,19 +102,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     """
     subresource = call.target.subresource
     restrict_update(call.user, call.kind, subresource, given, old)
-    server = call.server
-    admission = Admission(
-        server.cache,
-        server.config,
-        call.user,
-        call.kind,
-        call.namespace,
-        server.random,
-        subresource,
-        old,
-    )
-    admit = partial(admit_update, admission)
-    new = await admitting.changed(call, "UPDATE", admit, given, old)
+    new = await admitting.changed(call, "UPDATE", given, old)
     checked_name(call, new)
     version = new["metadata"].get("resourceVersion")
     if version != given["metadata"].get("resourceVersion"):

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from kube_actors.api import Kind, Object, errors
+from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.admission.node import own_objects, pods
 from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
-from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
 
 _NODES, _PODS, _CLAIMS = ("", "nodes"), ("", "pods"), ("", "persistentvolumeclaims")
@@ -19,23 +19,23 @@ _OWN: dict[tuple[str, str], Callable[[str, Object], None]] = {
 }
 
 
-def restrict_create(user: User, cache: WatchCache, kind: Kind, obj: Object) -> None:
+def restrict_create(admission: Admission, obj: Object) -> None:
     """Raise ``StatusError`` 403 if the user is a node that may not create ``obj``."""
-    if user.node is None:
+    if admission.user.node is None:
         return
-    with _restricted(user, kind, obj) as (node, resource):
+    with _restricted(admission.user, admission.kind, obj) as (node, resource):
         if resource in _OWN:
             _OWN[resource](node, obj)
         if resource == _NODES:
             own_objects.check_new_node(node, obj)
         elif resource == _PODS:
-            pods.check_new_pod(node, obj, cache)
+            pods.check_new_pod(node, obj, admission.cache)
         elif resource == _CLAIMS:
             raise NodeRestrictionError("may only update PVC status")
         elif resource == ("resource.k8s.io", "resourceslices"):
             own_objects.check_new_slice(node, obj)
         elif resource == ("certificates.k8s.io", "certificatesigningrequests"):
-            own_objects.check_signing_request(user.name, obj)
+            own_objects.check_signing_request(admission.user.name, obj)
 
 
 def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: Object) -> None:
@@ -78,11 +78,9 @@ def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, ve
 @contextmanager
 def _restricted(user: User, kind: Kind, obj: Object) -> Iterator[tuple[str, tuple[str, str]]]:
     """Yield the node and the resource; turn ``NodeRestrictionError`` into a 403 for ``obj``."""
-    metadata = obj["metadata"]
     try:
         if not user.node:
             raise NodeRestrictionError(f'could not determine node from user "{user.name}"')
         yield user.node, (kind.group, kind.plural)
     except NodeRestrictionError as refused:
-        name = metadata.get("name") or metadata.get("generateName", "")
-        raise errors.forbidden(kind, name, str(refused)) from None
+        raise errors.forbidden(kind, errors.name_of(obj), str(refused)) from None

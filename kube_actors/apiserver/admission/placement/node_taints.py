@@ -5,11 +5,12 @@ has checked it. A node that registers as ready, as our kubelets' nodes do, is no
 """
 
 from kube_actors.api import NOT_READY, Object, has_condition
+from kube_actors.apiserver.admission.attributes import Admission
 
 _TAINT = {"key": NOT_READY, "effect": "NoSchedule"}
 
 
-def admit(node: Object) -> None:
+def admit(_admission: Admission, node: Object) -> None:
     """Add the not-ready taint to a new Node, unless it has the taint or reports Ready."""
     if has_condition(node, "Ready"):
         return

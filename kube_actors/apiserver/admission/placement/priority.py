@@ -5,38 +5,37 @@ A pod that names no class gets the default class's priority, or zero if there is
 
 from typing import Any
 
-from kube_actors.api import Kind, Object, errors
-from kube_actors.apiserver.cache import WatchCache
+from kube_actors.api import Object
+from kube_actors.apiserver.admission.attributes import Admission
 
 _GROUP = "scheduling.k8s.io"
 _DEFAULT = b'"globalDefault":true'
-_PODS = errors.Resource("", "pods", "Pod")
 
 
-def admit(cache: WatchCache, pod: Object) -> None:
+def admit(admission: Admission, pod: Object) -> None:
     """Set a new pod's priority, class name and preemption policy from its PriorityClass.
 
     Raises ``StatusError`` 403 if the class does not exist or the pod states other values.
     """
+    if admission.old is not None:
+        _keep(pod, admission.old)
+        return
     spec = pod.setdefault("spec", {})
-    chosen = _chosen(cache, pod)
+    chosen = _chosen(admission, pod)
     value = int(chosen["value"]) if chosen else 0
     policy = (chosen or {}).get("preemptionPolicy") or "PreemptLowerPriority"
-    name = errors.name_of(pod)
     given = spec.get("priority")
     if given is not None and given != value:
-        raise errors.forbidden(
-            _PODS,
-            name,
+        raise admission.forbidden(
+            pod,
             f"the integer value of priority ({given}) must not be provided in pod spec; "
             "priority admission controller computed "
             f"{value} from the given PriorityClass name",
         )
     asked = spec.get("preemptionPolicy")
     if asked is not None and asked != policy:
-        raise errors.forbidden(
-            _PODS,
-            name,
+        raise admission.forbidden(
+            pod,
             f"the string value of PreemptionPolicy ({asked}) must not be provided in pod spec; "
             f"priority admission controller computed {policy} from the given PriorityClass name",
         )
@@ -46,7 +45,7 @@ def admit(cache: WatchCache, pod: Object) -> None:
     spec["preemptionPolicy"] = policy
 
 
-def keep(pod: Object, old: Object) -> None:
+def _keep(pod: Object, old: Object) -> None:
     """Copy ``priority`` and ``preemptionPolicy`` from the old pod if an update omits them."""
     spec = pod.setdefault("spec", {})
     for field in ("priority", "preemptionPolicy"):
@@ -54,17 +53,13 @@ def keep(pod: Object, old: Object) -> None:
             spec[field] = old["spec"][field]
 
 
-def _chosen(cache: WatchCache, pod: Object) -> dict[str, Any] | None:
-    classes = cache.resource(_GROUP, "priorityclasses")
+def _chosen(admission: Admission, pod: Object) -> dict[str, Any] | None:
+    classes = admission.cache.resource(_GROUP, "priorityclasses")
     name = pod["spec"].get("priorityClassName")
     if name:
         entry = classes.get("", name)
         if entry is None:
-            raise errors.forbidden(
-                _PODS,
-                errors.name_of(pod),
-                f"no PriorityClass with name {name} was found",
-            )
+            raise admission.forbidden(pod, f"no PriorityClass with name {name} was found")
         return entry.decode()
     # This runs for every pod, so decode only the classes that could be the default.
     likely = [entry.decode() for entry in classes.entries() if _DEFAULT in entry.value]
@@ -72,15 +67,14 @@ def _chosen(cache: WatchCache, pod: Object) -> dict[str, Any] | None:
     return min(defaults, key=lambda found: int(found["value"])) if defaults else None
 
 
-def admit_class(cache: WatchCache, kind: Kind, obj: Object) -> None:
+def admit_class(admission: Admission, obj: Object) -> None:
     """Reject a second default PriorityClass."""
     if not obj.get("globalDefault"):
         return
-    for entry in cache.resource(_GROUP, "priorityclasses").entries():
+    for entry in admission.cache.resource(_GROUP, "priorityclasses").entries():
         if entry.name != obj["metadata"].get("name") and entry.decode().get("globalDefault"):
-            raise errors.forbidden(
-                kind,
-                errors.name_of(obj),
+            raise admission.forbidden(
+                obj,
                 f"PriorityClass {entry.name} is already marked as default. "
                 "Only one default can exist",
             )

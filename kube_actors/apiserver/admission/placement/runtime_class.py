@@ -6,13 +6,11 @@ Rules and messages are those of kube-apiserver's plugin.
 from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.api import Object, errors, parse_quantity, quote
-from kube_actors.apiserver.cache import WatchCache
-
-_PODS = errors.Resource("", "pods", "Pod")
+from kube_actors.api import Object, parse_quantity, quote
+from kube_actors.apiserver.admission.attributes import Admission
 
 
-def admit(cache: WatchCache, pod: Object) -> None:
+def admit(admission: Admission, pod: Object) -> None:
     """Apply a pod's RuntimeClass: set its overhead, and add its node selector and tolerations.
 
     Raises ``StatusError`` 403 if the class does not exist or conflicts with the pod.
@@ -23,30 +21,30 @@ def admit(cache: WatchCache, pod: Object) -> None:
         return
     found: Object = {}
     if name is not None:
-        entry = cache.resource("node.k8s.io", "runtimeclasses").get("", name)
+        entry = admission.cache.resource("node.k8s.io", "runtimeclasses").get("", name)
         if entry is None:
-            raise _refused(pod, f"pod rejected: RuntimeClass {quote(name)} not found")
+            raise admission.forbidden(pod, f"pod rejected: RuntimeClass {quote(name)} not found")
         found = entry.decode()
     overhead = found.get("overhead")
     if overhead is None and given is not None:
         text = "Pod Overhead set without corresponding RuntimeClass defined Overhead"
-        raise _refused(pod, f"pod rejected: {text}")
+        raise admission.forbidden(pod, f"pod rejected: {text}")
     if overhead is not None:
         fixed = overhead.get("podFixed") or {}
         if given is not None and not _equal(given, fixed):
             text = "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
-            raise _refused(pod, f"pod rejected: {text}")
+            raise admission.forbidden(pod, f"pod rejected: {text}")
         spec["overhead"] = fixed
     if "scheduling" in found:
-        _schedule(pod, found["scheduling"])
+        _schedule(admission, pod, found["scheduling"])
 
 
-def _schedule(pod: Object, scheduling: dict[str, Any]) -> None:
+def _schedule(admission: Admission, pod: Object, scheduling: dict[str, Any]) -> None:
     spec = pod["spec"]
     selector, wanted = spec.get("nodeSelector") or {}, scheduling.get("nodeSelector") or {}
     for key, value in wanted.items():
         if selector.get(key, value) != value:
-            raise _refused(
+            raise admission.forbidden(
                 pod,
                 f"conflict: runtimeClass.scheduling.nodeSelector[{key}] = {value}; "
                 f"pod.spec.nodeSelector[{key}] = {selector[key]}",
@@ -90,7 +88,3 @@ def _equal(one: dict[str, str], other: dict[str, str]) -> bool:
     return one.keys() == other.keys() and all(
         parse_quantity(one[key]) == parse_quantity(other[key]) for key in one
     )
-
-
-def _refused(pod: Object, text: str) -> errors.StatusError:
-    return errors.forbidden(_PODS, errors.name_of(pod), text)

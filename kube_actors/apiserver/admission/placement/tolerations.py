@@ -3,10 +3,11 @@
 from typing import Any
 
 from kube_actors.api import NOT_READY, UNREACHABLE, Object
+from kube_actors.apiserver.admission.attributes import Admission
 
 
-def admit(pod: Object, toleration_s: int) -> None:
-    """Make a pod tolerate the not-ready and unreachable taints for ``toleration_s`` seconds.
+def admit(admission: Admission, pod: Object) -> None:
+    """Make a pod tolerate the not-ready and unreachable taints for the configured time.
 
     A toleration is added only if the pod does not tolerate that NoExecute taint already.
     """
@@ -19,7 +20,7 @@ def admit(pod: Object, toleration_s: int) -> None:
                 "key": key,
                 "operator": "Exists",
                 "effect": "NoExecute",
-                "tolerationSeconds": toleration_s,
+                "tolerationSeconds": admission.config.toleration_s,
             }
             for key in missing
         ]

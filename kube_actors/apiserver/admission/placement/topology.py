@@ -4,9 +4,16 @@ Rules are those of kube-apiserver's plugin (KEP-4742, enabled since 1.35).
 """
 
 from kube_actors.api import Object
+from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.cache import WatchCache
 
 _LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+
+
+def admit(admission: Admission, pod: Object) -> None:
+    """Add the node's topology labels to a pod that is created with a ``nodeName``."""
+    if node := (pod.get("spec") or {}).get("nodeName"):
+        pod["metadata"] = labelled(admission.cache, pod["metadata"], node)
 
 
 def labelled(cache: WatchCache, metadata: Object, node: str) -> Object:

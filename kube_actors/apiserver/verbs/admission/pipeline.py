@@ -13,9 +13,11 @@ from kube_actors.api import Kind, Object
 from kube_actors.api.apply import rechecked
 from kube_actors.apiserver.admission import (
     CONNECT,
+    Admission,
     AdmissionRequest,
     changeable,
     resize,
+    run_plugins,
     validate_limits,
 )
 from kube_actors.apiserver.admission.webhooks import ReinvocationContext
@@ -29,19 +31,25 @@ _UNMANAGED = (
 )
 
 
-async def changed(
-    call: Call,
-    operation: str,
-    admit: Callable[[Object], None],
-    obj: Object,
-    old: Object | None = None,
-) -> Object:
+async def changed(call: Call, operation: str, obj: Object, old: Object | None = None) -> Object:
     """Run mutating admission on an object, and return the mutated copy.
 
-    The function ``admit`` runs the built-in plugins, and policies and webhooks follow. Raises
+    The built-in plugins run first, and policies and webhooks follow. Raises
     ``StatusError`` if the request is denied.
     """
-    with AdmissionTimer(call.server.metrics, "admit", operation):
+    server = call.server
+    admission = Admission(
+        server.cache,
+        server.config,
+        call.user,
+        call.kind,
+        call.namespace,
+        server.random,
+        call.target.subresource,
+        old,
+    )
+    admit = partial(run_plugins, admission)
+    with AdmissionTimer(server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
         # A subresource's body has already been mutated, by ``mutate_body``.
         made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
