@@ -13,10 +13,11 @@ from kube_actors.apiserver.bootstrap.bootstrap import (
     run_trust,
 )
 from kube_actors.apiserver.bootstrap.flow_control import run_flow_control
-from kube_actors.apiserver.bootstrap.objects import kubernetes_service
+from kube_actors.apiserver.bootstrap.objects import ip_address_of, kubernetes_service
 from kube_actors.apiserver.bootstrap.relocation import relocate
 
 __all__ = [
+    "ip_address_of",
     "is_bootstrapped",
     "kubernetes_service",
     "relocate",

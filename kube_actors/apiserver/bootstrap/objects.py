@@ -115,8 +115,8 @@ def first_service_ip(config: ApiServerConfig) -> str:
     return str(ipaddress.ip_network(config.service_cidr)[1])
 
 
-def ip_address_of(namespace: str, name: str, ip: str) -> Object:
-    """Return the IPAddress that reserves a cluster IP for a Service."""
+def ip_address_of(namespace: str, name: str, ip: str, **metadata: str) -> Object:
+    """Return the IPAddress that reserves a cluster IP for a Service, with further ``metadata``."""
     labels = {
         "ipaddress.kubernetes.io/ip-family": ip_family(ip),
         "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
@@ -125,7 +125,7 @@ def ip_address_of(namespace: str, name: str, ip: str) -> Object:
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "IPAddress",
-        "metadata": {"name": ip, "labels": labels},
+        "metadata": {"name": ip, **metadata, "labels": labels},
         "spec": {"parentRef": parent},
     }
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Blob
 from kube_actors.api import Cause, Object, errors, ip_family, stacked
+from kube_actors.apiserver.bootstrap import ip_address_of
 from kube_actors.apiserver.objects import encode_value, object_key
 from kube_actors.apiserver.transaction import GUARDS_MAX, absent, none_since
 from kube_actors.store.messages import Compare, DeleteRange, Put, Range
@@ -321,27 +322,5 @@ def _used_ports(call: "Call", obj: Object) -> Iterable[int]:
 
 
 def _reservation(call: "Call", obj: Object, ip: str) -> bytes:
-    server = call.server
-    parent = {
-        "group": "",
-        "resource": "services",
-        "namespace": call.namespace,
-        "name": obj["metadata"]["name"],
-    }
-    metadata = {
-        "name": ip,
-        "uid": server.uid(),
-        "creationTimestamp": server.clock.timestamp(),
-        "labels": {
-            "ipaddress.kubernetes.io/ip-family": ip_family(ip),
-            "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
-        },
-    }
-    return encode_value(
-        {
-            "apiVersion": f"{_GROUP}/v1",
-            "kind": "IPAddress",
-            "metadata": metadata,
-            "spec": {"parentRef": parent},
-        }
-    )
+    stamps = {"uid": call.server.uid(), "creationTimestamp": call.server.clock.timestamp()}
+    return encode_value(ip_address_of(call.namespace, obj["metadata"]["name"], ip, **stamps))
