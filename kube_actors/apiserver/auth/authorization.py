@@ -109,11 +109,6 @@ class Authorizer:
                 return True
         return False
 
-    def check(self, user: User, asked: Attributes) -> None:
-        """Raise ``StatusError`` 403 with Kubernetes' message unless allowed."""
-        if not self.allows(user, asked):
-            raise forbidden(user, asked)
-
     def reason(self, user: User, asked: Attributes) -> str:
         """Return Kubernetes' message that names the binding which allows a request.
 
@@ -219,11 +214,12 @@ def _compile(rule: Object, namespace: str) -> Rule:
     )
 
 
-def forbidden(user: User, asked: Attributes) -> errors.StatusError:
-    """Return kube-apiserver's 403 error for a denied request."""
+def forbidden(user: User, asked: Attributes, reason: str) -> errors.StatusError:
+    """Return kube-apiserver's 403 error for a denied request; ``reason`` may be empty."""
+    suffix = f": {reason}" if reason else ""
     if asked.path:
         detail = f'User "{user.name}" cannot {asked.verb} path "{asked.path}"'
-        return errors.StatusError(403, "Forbidden", f"forbidden: {detail}", {})
+        return errors.StatusError(403, "Forbidden", f"forbidden: {detail}{suffix}", {})
     detail = (
         f'User "{user.name}" cannot {asked.verb} resource "{asked.qualified}" '
         f'in API group "{asked.group}"'
@@ -233,4 +229,4 @@ def forbidden(user: User, asked: Attributes) -> errors.StatusError:
     else:
         detail += " at the cluster scope"
     resource = errors.Resource(asked.group, asked.resource)
-    return errors.forbidden(resource, asked.name, detail)
+    return errors.forbidden(resource, asked.name, detail + suffix)

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 
-from kube_actors.api import errors
 from kube_actors.apiserver.auth.authorization import Attributes, Authorizer, forbidden
 from kube_actors.apiserver.auth.node.rules import NodeRules
 from kube_actors.apiserver.cache import WatchCache
@@ -23,7 +22,7 @@ class NodeAuthorizer(Authorizer):
     def check(self, user: User, asked: Attributes) -> None:
         """Raise ``StatusError`` 403 with Kubernetes' message and the reason, unless allowed."""
         if not self.allows(user, asked):
-            raise _refused(user, asked, self.refusal(user, asked))
+            raise forbidden(user, asked, self.refusal(user, asked))
 
     async def authorize(
         self, user: User, asked: Attributes, catch_up: Callable[[], Awaitable[object]]
@@ -52,11 +51,3 @@ class NodeAuthorizer(Authorizer):
         if not node:
             return f'unknown node for user "{user.name}"'
         return self.nodes.refusal(node, asked)
-
-
-def _refused(user: User, asked: Attributes, reason: str) -> errors.StatusError:
-    error = forbidden(user, asked)
-    if not reason:
-        return error
-    text = f"{error.message}: {reason}"
-    return errors.StatusError(error.code, error.reason, text, error.details)
