@@ -229,8 +229,7 @@ async def _serve(
         try:
             return await _act(server, request, target, user, audit, waited)
         except KindChanged as error:
-            with anyio.move_on_after(server.config.read_timeout_s):
-                await server.cache.wait_revision(error.revision)
+            await server.wait_for_cache(error.revision)
             target = _target(server, request)
     raise errors.server_timeout(check_served(target, request.method), target.verb)
 

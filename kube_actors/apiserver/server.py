@@ -5,6 +5,7 @@ from random import Random
 from typing import Any, Protocol
 from weakref import WeakSet
 
+import anyio
 import attrs
 
 from kube_actors._base.frozen import frozen
@@ -108,3 +109,11 @@ class Server:
         """Return the watch cache of a kind; all its versions share one."""
         stored = self.storage_kind(kind)
         return self.cache.resource(stored.group, stored.plural)
+
+    async def wait_for_cache(self, revision: int) -> None:
+        """Wait, with a timeout, until the cache reaches the revision at which a transaction failed.
+
+        A retry then sees the write that it conflicted with.
+        """
+        with anyio.move_on_after(self.config.read_timeout_s):
+            await self.cache.wait_revision(revision)

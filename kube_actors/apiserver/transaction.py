@@ -9,7 +9,6 @@ fresh read, as in Kubernetes. A "guard" is a comparison in a store transaction.
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 
-import anyio
 import attrs
 
 from kube_actors._base.frozen import frozen
@@ -279,8 +278,7 @@ async def _commit(
     check_pins(plan.pins, done)
     if plan.guards:
         # The decision's other inputs came from the cache, so let it catch up before retrying.
-        with anyio.move_on_after(server.config.read_timeout_s):
-            await server.cache.wait_revision(done.revision)
+        await server.wait_for_cache(done.revision)
     found = done.responses[0]
     assert isinstance(found, Ranged)
     return None, _stored(found.kvs), True

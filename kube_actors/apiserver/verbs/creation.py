@@ -106,7 +106,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         if exists and not generated:
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
-            await resource_quota.hear_of(call, done.revision)
+            await call.server.wait_for_cache(done.revision)
         # Only a lagging cache or a name collision counts towards the lower retry limit.
         failures += exists or call.server.cache.revision < done.revision
         if failures == _ATTEMPTS:

@@ -10,8 +10,6 @@ controller.
 from collections.abc import Awaitable, Callable, Mapping
 from functools import lru_cache, partial
 
-import anyio
-
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Blob
 from kube_actors.api import Object, errors
@@ -78,7 +76,7 @@ async def _learned(
     for quota, answer in zip(found.quotas, done.responses[1:], strict=False):
         assert isinstance(answer, Ranged)
         if not answer.kvs:
-            await hear_of(call, done.revision)
+            await call.server.wait_for_cache(done.revision)
             changed = True
         elif answer.kvs[0].mod_revision != quota.revision:
             known[quota.name] = _at(quota, answer.kvs[0].mod_revision, bytes(answer.kvs[0].value))
@@ -99,15 +97,6 @@ async def check(call: Call, obj: Object) -> None:
     """
     if call.namespace and is_counted(call.kind):
         await call.confirmed(partial(_evaluate, call, obj))
-
-
-async def hear_of(call: Call, revision: int) -> None:
-    """Wait, with a timeout, until the cache reaches the revision at which a transaction failed.
-
-    A retry then sees the write that it conflicted with.
-    """
-    with anyio.move_on_after(call.server.config.read_timeout_s):
-        await call.server.cache.wait_revision(revision)
 
 
 def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
