@@ -1,6 +1,6 @@
 """The context of one resource request in the pipeline: user, target, kind and output format."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeVar
 
 import attrs
@@ -13,7 +13,7 @@ from kube_actors.apiserver.custom import Conversion
 from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.objects import encode_value, to_served, to_stored
 from kube_actors.apiserver.output import PROTOBUF, Output, binary_form, form, recorded
-from kube_actors.apiserver.request import ApiServerResponse, Request, User
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.transaction import KindChanged, Stored, unchanged
@@ -187,3 +187,6 @@ class Call:
             return run_within_budget(work, PIECE_COST_MAX)
         except InlineBudgetExceeded:
             return await self.server.side_thread.run(work)
+
+
+Handler = Callable[[Call], Awaitable[AnyAnswer]]

@@ -22,7 +22,7 @@ from kube_actors.api.selectors import FieldSelector, parse_field_selector
 from kube_actors.apiserver.admission import restrict_subresource
 from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
-from kube_actors.apiserver.call import Call, unheard
+from kube_actors.apiserver.call import Call, Handler, unheard
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
 from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.non_resource import routes
@@ -74,7 +74,6 @@ _INCLUDE_CHARS_MAX = 256
 _COLLECTIVE = ("list", "watch", "deletecollection")
 _NO_FIELDS = FieldSelector()
 _log = logging.getLogger(__name__)
-Handler = Callable[[Call], Awaitable[AnyAnswer]]
 Bring = Callable[[Request, User, Target], Awaitable[Request]]
 """Reads the body of an authorized request and returns the request; raises ``StatusError``."""
 _VERBS: dict[str, Handler] = {

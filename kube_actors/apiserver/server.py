@@ -39,12 +39,6 @@ class Ask(Protocol):
     def __call__(self, to: str, message: Any, *, timeout_s: float) -> Awaitable[Any]: ...
 
 
-class Identity(Protocol):
-    """A function that returns a new UID each time it is called."""
-
-    def __call__(self) -> str: ...
-
-
 @frozen(kw_only=True, eq=False)
 class Server:
     """One apiserver's state. ``open_stream`` opens a stream to another actor, such as a kubelet.
@@ -61,7 +55,7 @@ class Server:
     read_index: ReadIndex
     clock: Clock
     random: Random
-    uid: Identity
+    uid: Callable[[], str]
     authorizer: NodeAuthorizer
     tokens: Tokens
     metrics: Metrics

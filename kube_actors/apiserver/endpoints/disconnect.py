@@ -5,12 +5,12 @@ account for a third of an idle watch's cost. So, if the HTTP server supports it,
 only once the client sends data or disconnects.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from types import TracebackType
-from typing import Any
 
 import anyio
 
+from kube_actors.apiserver.asgi_types import Receive, Scope
 from kube_actors.apiserver.http import PUT_OFF
 
 
@@ -27,9 +27,7 @@ class DisconnectScope:
 
     __slots__ = ("_put_off", "_receive", "_tasks")
 
-    def __init__(
-        self, scope: dict[str, Any], receive: Callable[[], Awaitable[dict[str, Any]]]
-    ) -> None:
+    def __init__(self, scope: Scope, receive: Receive) -> None:
         self._put_off = scope.get(PUT_OFF, _at_once)
         self._receive = receive
         self._tasks = anyio.create_task_group()
@@ -50,9 +48,11 @@ class DisconnectScope:
         return await self._tasks.__aexit__(kind, error, traceback)
 
     def _listen(self) -> None:
-        self._tasks.start_soon(self._cancel_when_gone)
+        self._tasks.start_soon(cancel_when_gone, self._receive, self._tasks.cancel_scope)
 
-    async def _cancel_when_gone(self) -> None:
-        while (await self._receive())["type"] != "http.disconnect":
-            pass
-        self._tasks.cancel_scope.cancel()
+
+async def cancel_when_gone(receive: Receive, scope: anyio.CancelScope) -> None:
+    """Cancel ``scope`` when the client disconnects, discarding whatever it sends."""
+    while (await receive())["type"] != "http.disconnect":
+        pass
+    scope.cancel()

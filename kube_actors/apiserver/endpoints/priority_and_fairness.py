@@ -6,10 +6,9 @@ seat after it starts.
 """
 
 import anyio
-import orjson
 
 from kube_actors.actor.loop import loop_time
-from kube_actors.api import Object, errors
+from kube_actors.api import errors
 from kube_actors.apiserver.flow_control import (
     GROUP,
     Flow,
@@ -50,8 +49,8 @@ class FlowController:
 
     def _configure(self) -> FlowControlConfig:
         found = configured(
-            [_decoded(entry.value) for entry in self._levels.entries()],
-            [_decoded(entry.value) for entry in self._schemas.entries()],
+            [entry.decode() for entry in self._levels.entries()],
+            [entry.decode() for entry in self._schemas.entries()],
             self._server.config.seats,
         )
         self._seats.configure(found.limits)
@@ -116,8 +115,3 @@ class FlowController:
         )
         self._server.metrics.count("apiserver_flowcontrol_rejected_requests_total", labels)
         return errors.too_many_requests(_BUSY)
-
-
-def _decoded(value: bytes) -> Object:
-    found: Object = orjson.loads(value)
-    return found

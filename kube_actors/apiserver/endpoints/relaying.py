@@ -8,6 +8,7 @@ import anyio
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.api import errors
 from kube_actors.apiserver.asgi_types import Receive, Send
+from kube_actors.apiserver.endpoints.disconnect import cancel_when_gone
 from kube_actors.apiserver.request import ProxyResponse, Relayed
 
 
@@ -20,7 +21,7 @@ async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) 
     whole = True
     try:
         async with anyio.create_task_group() as tasks:
-            heed = partial(tasks.start_soon, _cancel_when_gone, receive, tasks.cancel_scope)
+            heed = partial(tasks.start_soon, cancel_when_gone, receive, tasks.cancel_scope)
             # A pod may never respond, so watch for a disconnect. For a WebSocket, the tunnel must
             # read the client's messages.
             if kind != "websocket":
@@ -65,9 +66,3 @@ async def _copy(pieces: AsyncIterator[bytes] | None, send: Send) -> bool:
         return False
     await send({"type": "http.response.body", "body": b""})
     return True
-
-
-async def _cancel_when_gone(receive: Receive, scope: anyio.CancelScope) -> None:
-    while (await receive())["type"] != "http.disconnect":
-        pass
-    scope.cancel()

@@ -6,7 +6,7 @@ Source: the fields of core/v1's PodSpec and PersistentVolumeSpec.
 from collections.abc import Iterator
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.api.validation import MIRROR
 
 _SECRET_REFERENCES = (
@@ -18,7 +18,6 @@ _SECRET_REFERENCES = (
     "scaleIO",
     "storageos",
 )
-_CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 # The CSI secrets that the kubelet passes to the driver; only controllers use the others.
 _CSI_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 
@@ -101,12 +100,11 @@ def secrets_of_volume(volume: Object) -> Iterator[tuple[str, str]]:
 
 
 def _from_environment(spec: Object, whole: str, key: str) -> Iterator[str]:
-    for field in _CONTAINERS:
-        for container in spec.get(field) or ():
-            for source in container.get("envFrom") or ():
-                yield from _named(source.get(whole))
-            for variable in container.get("env") or ():
-                yield from _named((variable.get("valueFrom") or {}).get(key))
+    for container in containers_of(spec, ephemeral=True):
+        for source in container.get("envFrom") or ():
+            yield from _named(source.get(whole))
+        for variable in container.get("env") or ():
+            yield from _named((variable.get("valueFrom") or {}).get(key))
 
 
 def _projected(volume: Object) -> list[dict[str, Any]]:

@@ -12,14 +12,13 @@ from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.api.selectors import FieldSelector, parse_field_selector, parse_label_selector
 from kube_actors.api.validation import SET_OPERATORS, access_review
 from kube_actors.apiserver.auth import Attributes
-from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.call import Call, Handler
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.request import AnyAnswer, User, user_info
 from kube_actors.apiserver.verbs import mutate_body, validate_body
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
 _PARSERS = {"fieldSelector": parse_field_selector, "labelSelector": parse_label_selector}
-Handler = Callable[[Call], Awaitable[AnyAnswer]]
 
 
 def find_review(kind: Kind) -> Handler | None:

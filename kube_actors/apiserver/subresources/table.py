@@ -1,10 +1,7 @@
 """The routing table from subresource and verb to handler."""
 
-from collections.abc import Awaitable, Callable
-
 from kube_actors.api import Kind
-from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.request import AnyAnswer
+from kube_actors.apiserver.call import Handler
 from kube_actors.apiserver.subresources import (
     binding,
     eviction,
@@ -16,7 +13,6 @@ from kube_actors.apiserver.subresources import (
 )
 from kube_actors.apiserver.verbs import update
 
-Handler = Callable[[Call], Awaitable[AnyAnswer]]
 _HANDLERS: dict[tuple[str, str], Handler] = {
     ("attach", "create"): sessions.attach,
     ("attach", "get"): sessions.attach,

@@ -2,10 +2,9 @@
 
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
-    containers_of,
     counted,
     in_containers,
     in_contexts,
@@ -72,7 +71,7 @@ def ports(_metadata: Object, spec: Object) -> Finding | None:
 def probes(_metadata: Object, spec: Object) -> Finding | None:
     """Forbid probes and hooks that make the kubelet call other hosts."""
     containers, hosts = set(), set()
-    for container in containers_of(spec):
+    for container in containers_of(spec, ephemeral=True):
         lifecycle = container.get("lifecycle") or {}
         handlers = [container.get(probe) for probe in _PROBES]
         for handler in (*handlers, *map(lifecycle.get, _HOOKS)):

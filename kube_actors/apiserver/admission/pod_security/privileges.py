@@ -2,10 +2,9 @@
 
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
-    containers_of,
     counted,
     in_containers,
     in_contexts,
@@ -76,7 +75,8 @@ def not_root(_metadata: Object, spec: Object) -> Finding | None:
         return Finding(reason, f"{found} must not set securityContext.{key}=false")
     if _context(spec).get(key):
         return None
-    silent = [each["name"] for each in containers_of(spec) if _context(each).get(key) is None]
+    containers = containers_of(spec, ephemeral=True)
+    silent = [each["name"] for each in containers if _context(each).get(key) is None]
     text = f"pod or {counted('container', silent)} must set securityContext.{key}=true"
     return Finding(reason, text) if silent else None
 

@@ -3,10 +3,9 @@
 from collections.abc import Callable, Collection
 from typing import Any
 
-from kube_actors.api import Object, quote
+from kube_actors.api import Object, containers_of, quote
 from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
-    containers_of,
     counted,
     in_containers,
     in_contexts,
@@ -62,7 +61,10 @@ def app_armor(metadata: Object, spec: Object) -> Finding | None:
 def seccomp_annotations(metadata: Object, spec: Object) -> Finding | None:
     """Forbid disabling seccomp through the legacy annotations."""
     annotations = _annotations(metadata)
-    keys = {_SECCOMP_POD, *(_SECCOMP + each.get("name", "") for each in containers_of(spec))}
+    keys = {
+        _SECCOMP_POD,
+        *(_SECCOMP + each.get("name", "") for each in containers_of(spec, ephemeral=True)),
+    }
     found = sorted(
         f"{key}={quote(value)}"
         for key in keys
@@ -88,7 +90,7 @@ def seccomp_set(metadata: Object, spec: Object) -> Finding | None:
         return found
     silent = [
         each["name"]
-        for each in containers_of(spec)
+        for each in containers_of(spec, ephemeral=True)
         if not (each.get("securityContext") or {}).get("seccompProfile")
     ]
     text = (

@@ -1,12 +1,11 @@
 """Find the containers that violate a Pod Security control, and format them for messages."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 
-_CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 Look = Callable[[dict[str, Any]], Iterable[str] | None]
 """Returns the forbidden values of a container or a security context; None if it passes."""
 
@@ -43,17 +42,11 @@ class Offenders:
         return " and ".join(found)
 
 
-def containers_of(spec: Object) -> Iterator[dict[str, Any]]:
-    """Yield the init, regular and ephemeral containers."""
-    for field in _CONTAINERS:
-        yield from spec.get(field) or ()
-
-
 def in_containers(spec: Object, look: Look) -> Offenders:
     """Return the containers in which the function ``look`` finds a violation, with their values."""
     containers: list[str] = []
     values: set[str] = set()
-    for container in containers_of(spec):
+    for container in containers_of(spec, ephemeral=True):
         found = look(container)
         if found is not None:
             containers.append(container.get("name", ""))

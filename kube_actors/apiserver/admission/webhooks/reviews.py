@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import orjson
-from attrs import field
+from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Kind, Object, errors, quote
@@ -100,14 +100,7 @@ def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verd
     if asked.version == "v1beta1":
         # v1beta1 is lenient: uid and kind are not checked, and the patch type is always JSONPatch.
         patch = verdict.patch if mutating else b""
-        return Verdict(
-            verdict.allowed,
-            verdict.status,
-            patch,
-            JSON_PATCH,
-            verdict.annotations,
-            verdict.warnings,
-        )
+        return evolve(verdict, patch=patch, patch_type=JSON_PATCH)
     given = response.get("uid") or ""
     if given != asked.uid:
         raise _invalid(f"expected response.uid={quote(asked.uid)}, got {quote(given)}")
