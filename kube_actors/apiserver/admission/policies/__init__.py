@@ -8,9 +8,6 @@ and messages are kube-apiserver's.
 
 from typing import TYPE_CHECKING
 
-from attrs import field
-
-from kube_actors._base.frozen import frozen
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.policies.invocation import (
@@ -49,22 +46,12 @@ def _compile_mutating(policy: Object) -> "MutatingPolicy":
     return MutatingPolicy.of(policy)
 
 
-def _validating() -> "PolicySource[ValidatingPolicy]":
-    names = "validatingadmissionpolicies", "validatingadmissionpolicybindings"
-    return PolicySource(*names, _compile_validating)
-
-
-def _mutating() -> "PolicySource[MutatingPolicy]":
-    names = "mutatingadmissionpolicies", "mutatingadmissionpolicybindings"
-    return PolicySource(*names, _compile_mutating)
-
-
-@frozen(eq=False)
 class Policies:
     """The compiled mutating and validating admission policies that one apiserver enforces."""
 
-    mutating: "PolicySource[MutatingPolicy]" = field(factory=_mutating)
-    validating: "PolicySource[ValidatingPolicy]" = field(factory=_validating)
+    def __init__(self) -> None:
+        self.mutating = PolicySource("mutating", _compile_mutating)
+        self.validating = PolicySource("validating", _compile_validating)
 
 
 __all__ = [

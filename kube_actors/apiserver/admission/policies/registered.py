@@ -13,8 +13,9 @@ _GROUP = "admissionregistration.k8s.io"
 class PolicySource(Generic[P]):
     """The compiled validating or mutating policies, kept in sync with the watch cache."""
 
-    def __init__(self, policies: str, bindings: str, compile_policy: Callable[[Object], P]) -> None:
-        self._policies, self._bindings = policies, bindings
+    def __init__(self, phase: str, compile_policy: Callable[[Object], P]) -> None:
+        self._policies = f"{phase}admissionpolicies"
+        self._bindings = f"{phase}admissionpolicybindings"
         self._compile = compile_policy
         self._seen = -1, -1
         self._compiled: dict[str, tuple[int, P]] = {}
