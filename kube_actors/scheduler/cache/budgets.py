@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import NOTHING, LabelSelector, from_label_selector
+from kube_actors.scheduler.cache.buckets import remove_member
 from kube_actors.scheduler.pods import PodInfo
 
 
@@ -47,15 +48,12 @@ class Budgets:
     def __init__(self) -> None:
         self._known: dict[str, dict[str, Budget]] = {}
 
-    def put(self, budget: Budget) -> None:
-        """Add or update a budget."""
-        self._known.setdefault(budget.namespace, {})[budget.name] = budget
-
-    def remove(self, budget: Budget) -> None:
-        """Forget a budget."""
-        del self._known[budget.namespace][budget.name]
-        if not self._known[budget.namespace]:
-            del self._known[budget.namespace]
+    def change(self, old: Budget | None, new: Budget | None) -> None:
+        """Add (``old`` is None), update or remove (``new`` is None) a budget."""
+        if old is not None:
+            remove_member(self._known, old.namespace, old.name)
+        if new is not None:
+            self._known.setdefault(new.namespace, {})[new.name] = new
 
     def violated_by(self, pods: Iterable[PodInfo]) -> list[PodInfo]:
         """Return the pods whose eviction, in the given order, would violate a budget."""

@@ -5,6 +5,7 @@ import attrs
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_labels
+from kube_actors.scheduler.cache.buckets import remove_member
 from kube_actors.scheduler.pods import InterPodConstraints, Scope, SpreadConstraint
 
 
@@ -33,9 +34,7 @@ class Services:
         """Add (``old`` is None), update or remove (``new`` is None) a Service."""
         if old is not None and old.selector:
             key = (old.namespace, *old.selector[0])
-            del self._asking[key][old.name]
-            if not self._asking[key]:
-                del self._asking[key]
+            remove_member(self._asking, key, old.name)
         if new is not None and new.selector:
             self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Any, Protocol
 from zlib import crc32
 
+from kube_actors.scheduler.cache.buckets import remove_member
 from kube_actors.scheduler.cache.budgets import Budget, Budgets
 from kube_actors.scheduler.cache.equivalence import EquivalenceCache, FilterFailure
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState
@@ -83,10 +84,7 @@ class Snapshot:
 
     def set_budget(self, old: Budget | None, new: Budget | None) -> None:
         """Add (``old`` is None), update or remove (``new`` is None) a disruption budget."""
-        if old is not None:
-            self.budgets.remove(old)
-        if new is not None:
-            self.budgets.put(new)
+        self.budgets.change(old, new)
         self.version += 1
 
     def set_node(self, info: NodeInfo) -> None:
@@ -170,9 +168,7 @@ class Snapshot:
 
     def _unnominate(self, uid: str) -> None:
         if name := self._nominated.pop(uid, ""):
-            del self._nominees[name][uid]
-            if not self._nominees[name]:
-                del self._nominees[name]
+            remove_member(self._nominees, name, uid)
             self.version += 1
 
     def nomination(self, uid: str) -> str:
@@ -261,11 +257,8 @@ class Snapshot:
         state = self.nodes.get(name)
         if state is not None:
             self._count(state.pods[uid], state, -1)
-            return
-        stray = self._stray[name]
-        del stray[uid]
-        if not stray:
-            del self._stray[name]
+        else:
+            remove_member(self._stray, name, uid)
 
     def _place(self, pod: PodInfo, node_name: str) -> None:
         before = self._where.get(pod.uid)

@@ -10,6 +10,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.selectors import NOTHING, LabelSelector, from_label_selector
 from kube_actors.api.storage import Claim, StorageClass, Volume, size_of
+from kube_actors.scheduler.cache.buckets import remove_member
 from kube_actors.scheduler.pods import PodInfo
 
 Key = tuple[str, str]
@@ -93,9 +94,7 @@ class Storage:
         """Add (``old`` is None), update or remove (``new`` is None) a CSIStorageCapacity."""
         if old is not None:
             kind, values = old.place
-            del self._room[kind][values][old.key]
-            if not self._room[kind][values]:
-                del self._room[kind][values]
+            remove_member(self._room[kind], values, old.key)
             if not self._room[kind]:
                 del self._room[kind]
         if new is not None:
@@ -105,9 +104,7 @@ class Storage:
     def set_volume(self, name: str, new: Volume | None) -> None:
         """Add, update or (with None) remove a volume."""
         if (old := self.volumes.pop(name, None)) is not None:
-            del self._kept[old.kept_for][name]
-            if not self._kept[old.kept_for]:
-                del self._kept[old.kept_for]
+            remove_member(self._kept, old.kept_for, name)
         if new is not None:
             self.volumes[name] = self._kept.setdefault(new.kept_for, {})[name] = new
         if new is None or new.claimed:

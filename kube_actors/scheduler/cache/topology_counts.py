@@ -7,17 +7,15 @@ already on a node, the pods that have the term are counted for as long as there 
 
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from kube_actors._base.frozen import define, frozen
+from kube_actors.scheduler.cache.buckets import remove_member
 from kube_actors.scheduler.cache.domains import Region, Span, Tally
 from kube_actors.scheduler.cache.node import NodeInfo
 from kube_actors.scheduler.cache.selector_index import Shelf, index_keys_of_pod, index_keys_of_scope
 from kube_actors.scheduler.pods import InterPodConstraints, Namespaces, PodInfo, PodTerm, Scope
 
 TALLIES_MAX = 1024
-
-T = TypeVar("T")
 
 
 @frozen(cache_hash=True)
@@ -188,19 +186,19 @@ class TopologyCounts:
 
     def _forget_group(self, group: _Group) -> None:
         for shelf in index_keys_of_pod(group.company):
-            _take(self._shelved, shelf, group)
+            remove_member(self._shelved, shelf, group)
         for key in _terms(group.company):
             carried = self._carried[key]
             carried.groups -= 1
             if not carried.groups:
                 del self._carried[key]
                 for shelf in index_keys_of_scope(carried.term.scope):
-                    _take(self._speaking, shelf, carried)
+                    remove_member(self._speaking, shelf, carried)
                 self._release(carried.tally)
 
     def _forget_question(self, question: CountQuery, tally: Tally) -> None:
         for shelf in index_keys_of_scope(question.scopes[0]):
-            _take(self._asked, shelf, question)
+            remove_member(self._asked, shelf, question)
             for group in self._shelved.get(shelf, ()):
                 group.tallies.pop(tally, None)
         self._release(tally)
@@ -221,10 +219,3 @@ def _terms(company: InterPodConstraints) -> dict[tuple[str, PodTerm], None]:
             *(("", term) for term in company.preferred),
         ]
     )
-
-
-def _take(shelves: dict[Shelf, dict[T, None]], shelf: Shelf, item: T) -> None:
-    standing = shelves[shelf]
-    del standing[item]
-    if not standing:
-        del shelves[shelf]
