@@ -56,10 +56,10 @@ ALLOWED = {
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
-    "kube_actors/host/skipping/file_times.py": {"time.sleep", "time.time_ns"},
-    "kube_actors/host/skipping/self_test.py": {"time.monotonic"},
-    "kube_actors/host/skipping/tracer.py": {"time.sleep"},
-    "kube_actors/host/skipping/vdso.py": {"time.time_ns"},
+    "kube_actors/host/time_skipping/file_times.py": {"time.sleep", "time.time_ns"},
+    "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
+    "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
+    "kube_actors/host/time_skipping/vdso.py": {"time.time_ns"},
     # Disables them for the whole process during a run.
     "kube_actors/simulation/determinism.py": {
         "os.urandom",
@@ -109,8 +109,8 @@ ALLOWED = {
     # The time limit of a search, and the token of the stepper's page.
     "kube_actors/cli/lab/explore.py": {"time.monotonic"},
     "kube_actors/cli/lab/step.py": {"time.monotonic"},
-    "kube_actors/lab/search/searcher.py": {"time.monotonic"},
-    "kube_actors/lab/page/server.py": {"secrets"},
+    "kube_actors/lab/exhaustive/searcher.py": {"time.monotonic"},
+    "kube_actors/lab/stepper_ui/server.py": {"secrets"},
     # Runs as a process of its own, inside a pod.
     "kube_actors/node/images/web.py": {"time.monotonic"},
 }
@@ -136,8 +136,8 @@ SLEEPING = {
     "tests/simulation/machine/programs/member.py": {"time.sleep"},
     "tests/simulation/machine/programs/threads_and_clocks.py": {"time.sleep"},
     "tests/simulation/machine/programs/visitor.py": {"time.sleep"},
-    "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
-    "tests/simulation/ambient/test_threads.py": {"time.sleep"},
+    "tests/simulation/in_process/test_sockets.py": {"time.sleep"},
+    "tests/simulation/in_process/test_threads.py": {"time.sleep"},
     # Real pods share the virtual-time procedure; only their cases reach its sleeps.
     "tests/faults/effects/test_effects.py": {"anyio.sleep"},
     # One of its tests checks whether the host's clock advances.

@@ -39,7 +39,7 @@ NOT_USERS_TEXT = {
     "campaign.report.templates": "package data",
     "operators.runners.namespace_init": "the hosts file that we wrote",
     "operators.runners.namespaces": "/etc/hosts, copied as bytes",
-    "operators.cache.fingerprint": "programs and their files, which are only hashed",
+    "operators.run_cache.fingerprint": "programs and their files, which are only hashed",
     "operators.deployment.volumes": "what the operator wrote",
     "operators.runners.command": "/proc",
     "operators.runners.program": "a kubeconfig that it has just written, and files that it copies",

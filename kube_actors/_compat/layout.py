@@ -3,12 +3,19 @@
 from typing import Final
 
 MOVED_MODULES: Final = {
+    "cluster.drop_in": "cluster.kind_replacement",
+    "cluster.protocol": "cluster.custom_consensus",
     "debug": "admin_api",
     "debug.api_faults": "faults.api_rules",
     "debug.trace": "faults.api_trace",
+    "host.skipping": "host.time_skipping",
+    "lab.page": "lab.stepper_ui",
     "lab.real": "replicated",
     "lab.real.driver": "lab.serving",
     "lab.real.transfers": "raft.transfers",
+    "lab.search": "lab.exhaustive",
+    "lab.seeded": "lab.randomized",
+    "lab.system": "lab.untimed",
     "machine": "simulation",
     "machine.files": "simulation.files",
     "machine.guest": "simulation.processes",
@@ -16,8 +23,11 @@ MOVED_MODULES: Final = {
     "network.guard": "outbound.guard",
     "network.http": "outbound.http",
     "network.routes": "outbound.routes",
+    "operators.cache": "operators.run_cache",
     "operators.checks": "campaign.checks",
+    "operators.recording": "operators.scenario_recorder",
     "operators.vocabulary": "campaign.vocabulary",
+    "simulation.ambient": "simulation.in_process",
     "simulation.campaign": "selftest.campaign",
     "simulation.cluster": "selftest.cluster",
     "simulation.consistency": "checkers.consistency",
@@ -25,8 +35,8 @@ MOVED_MODULES: Final = {
     "simulation.delta_debugging": "delta_debugging",
     "simulation.entry_point": "cluster.entry_point",
     "simulation.evidence": "faults.evidence",
-    "simulation.guest": "simulation.ambient",
-    "simulation.guest.loop": "simulation.ambient.guest_loop",
+    "simulation.guest": "simulation.in_process",
+    "simulation.guest.loop": "simulation.in_process.guest_loop",
     "simulation.harness": "selftest.harness",
     "simulation.linearizability": "checkers.linearizability",
     "simulation.logs": "campaign.logs",
@@ -44,6 +54,7 @@ MOVED_MODULES: Final = {
     "simulation.variant": "selftest.variant",
     "simulation.workers": "campaign.workers",
     "soak": "chaos",
+    "store.saved": "store.backup",
 }
 """Applied after ``MODULES``. The longest match wins, and what was below a package moves with it."""
 

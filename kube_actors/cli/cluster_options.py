@@ -31,7 +31,7 @@ from kube_actors.cluster import (
     read_cluster_file,
     sweep_scratch,
 )
-from kube_actors.cluster.drop_in import machine_runtime
+from kube_actors.cluster.kind_replacement import machine_runtime
 from kube_actors.serialization import InputError
 
 

@@ -20,7 +20,7 @@ from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
-from kube_actors.cluster.drop_in import (
+from kube_actors.cluster.kind_replacement import (
     client_environment,
     describe_cluster,
     prepare_for_tests,

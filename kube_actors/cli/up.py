@@ -15,7 +15,7 @@ from kube_actors.cli.signals import until_signal, wait_for_signal
 from kube_actors.cluster import (
     Cluster,
 )
-from kube_actors.cluster.drop_in import describe_pods, describe_size, describe_switches
+from kube_actors.cluster.kind_replacement import describe_pods, describe_size, describe_switches
 from kube_actors.host import runs_processes
 
 

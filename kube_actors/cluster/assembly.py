@@ -63,8 +63,8 @@ from kube_actors.serialization import remove_tree
 from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
+    from kube_actors.cluster.custom_consensus import StoreMonitor
     from kube_actors.cluster.programs import ProgramWiring, Refusal
-    from kube_actors.cluster.protocol import StoreMonitor
     from kube_actors.consensus import OrderSource, Protocol
     from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import Program
@@ -295,7 +295,7 @@ class Assembly(Lifecycle):
     def _plan_group(self) -> "ProtocolGroup | None":
         if self.protocol is None:
             return None
-        from kube_actors.cluster.protocol import StoreMonitor
+        from kube_actors.cluster.custom_consensus import StoreMonitor
         from kube_actors.store.member.pluggable import ProtocolGroup
 
         self.monitor = StoreMonitor(

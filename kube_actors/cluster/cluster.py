@@ -209,7 +209,7 @@ class Cluster(Assembly, PodStreaming, Checks):
     ) -> None:
         config = self.config
         if protocol is not None:
-            from kube_actors.cluster.protocol import choose_protocol
+            from kube_actors.cluster.custom_consensus import choose_protocol
 
             if engine is not None:
                 raise InvalidConfig("a protocol runs under the embedded store: omit it or engine")

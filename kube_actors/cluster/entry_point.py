@@ -14,7 +14,7 @@ from kube_actors.cluster.simulated import EPOCH_S, simulating
 from kube_actors.host import skipped_time
 
 if TYPE_CHECKING:
-    from kube_actors.simulation.ambient import Trace
+    from kube_actors.simulation.in_process import Trace
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -97,7 +97,7 @@ def _simulate(
     main: Callable[[], Awaitable[T]], seed: int, backend: str, trace: "Trace | None"
 ) -> T:
     """Run ``main`` once on virtual time, with simulated clocks, entropy, threads and sockets."""
-    from kube_actors.simulation.ambient import Ambient
+    from kube_actors.simulation.in_process import Ambient
 
     ambient = Ambient(seed, EPOCH_S, trace=trace)
 
@@ -116,7 +116,7 @@ def _run_twice(run_once: "Callable[[Trace], T]", seed: int) -> T:
     An exception of the first run is only recorded, since the second must raise it too.
     """
     from kube_actors.simulation import Nondeterminism
-    from kube_actors.simulation.ambient import Trace
+    from kube_actors.simulation.in_process import Trace
 
     def traced(trace: Trace) -> T:
         """Run once and add the outcome to ``trace``. A difference overrides that outcome."""

@@ -1,7 +1,7 @@
 """Portable access to the operating system and to the Python process in which a cluster runs.
 
 Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
-are registered here are closed in a forked child. ``skipping`` lets real processes skip their idle
+are registered here are closed in a forked child. ``time_skipping`` lets processes skip their idle
 time. This package imports no other of the project.
 
 It covers syncs, locks, limits and children's exit codes, and has the init process of ``run`` with
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     )
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
     from kube_actors.host.redirect import redirect_this_thread
-    from kube_actors.host.skipping import (
+    from kube_actors.host.time_skipping import (
         ShiftedClocks,
         adjust_clock,
         can_shift_now,

@@ -18,10 +18,10 @@ from kube_actors.consensus import (
     Status,
     load_protocol,
 )
+from kube_actors.lab.exhaustive import Bounds, Exploration, Limits, Progress, explore
 from kube_actors.lab.experiments import Estimate, Experiment, Results, Row, compare
 from kube_actors.lab.models import Model
-from kube_actors.lab.search import Bounds, Exploration, Limits, Progress, explore
-from kube_actors.lab.seeded import (
+from kube_actors.lab.randomized import (
     Counterexample,
     Outcome,
     Setup,

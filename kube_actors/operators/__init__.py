@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from kube_actors._base.compat_hooks import old_names
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.acceptance import add_accepted, is_accepted, read_accepted
-from kube_actors.operators.cache import default_cache
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest, StartFailure
 from kube_actors.operators.deployment import Deployment, read_deployment
@@ -27,11 +26,12 @@ from kube_actors.operators.record import (
     Remark,
     redact_secret,
 )
-from kube_actors.operators.recording import Recording, record_scenario
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.report import junit_xml, operator_name, write_report
 from kube_actors.operators.run import draft_stand_ins, run_once
+from kube_actors.operators.run_cache import default_cache
 from kube_actors.operators.runners import Command, Program
+from kube_actors.operators.scenario_recorder import Recording, record_scenario
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
 from kube_actors.operators.search import search
 from kube_actors.operators.verdict import Diagnosis, OperatorBroken, Trigger, Verdict

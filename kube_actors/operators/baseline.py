@@ -17,7 +17,6 @@ from math import inf
 from attrs import evolve
 
 from kube_actors.campaign import Round, run_rounds
-from kube_actors.operators.cache import Cache
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import COUNT, Difference, field_rank, is_annotation
@@ -28,6 +27,7 @@ from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
 from kube_actors.operators.run import run_once
+from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.state_checks import unknown_resource
 from kube_actors.operators.timing import (
     extended,

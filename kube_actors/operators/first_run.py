@@ -2,11 +2,11 @@
 
 from attrs import evolve
 
-from kube_actors.operators.cache import Cache
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest, variant
 from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing
 from kube_actors.operators.run import check_start, run_once
+from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.timing import extended, initial_timing
 
 

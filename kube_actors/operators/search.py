@@ -13,7 +13,6 @@ from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.cache import Cache
 from kube_actors.operators.causes import Cause
 from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.comparison import Mask
@@ -26,6 +25,7 @@ from kube_actors.operators.injection_points import (
     random_points,
 )
 from kube_actors.operators.plans import PlanQueue, name_of
+from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.verdict import Diagnosis, RunResult, Verdict
 
 _RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16

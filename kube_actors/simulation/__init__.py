@@ -1,7 +1,7 @@
 """Everything that is not real: virtual time, networks, files, processes and protocol nodes.
 
 ``network``, ``files`` and ``processes`` are the machine of a pod on a simulated node. Linux is
-their reference: the same tests run against both. ``ambient`` puts a program's own clocks,
+their reference: the same tests run against both. ``in_process`` puts a program's own clocks,
 threads and sockets on that machine. The package knows nothing of Kubernetes, and searches for no
 bugs.
 """

@@ -104,8 +104,7 @@ from kube_actors.store.protocol import Store
 from kube_actors.store.watch_client import WatchSessionClient, WholeRevisions
 
 if TYPE_CHECKING:
-    from kube_actors.store.disk import FileDisk
-    from kube_actors.store.saved import (
+    from kube_actors.store.backup import (
         NotAMember,
         SavedSnapshot,
         decode_saved,
@@ -114,6 +113,7 @@ if TYPE_CHECKING:
         prepare_rebuild,
         restore_directories,
     )
+    from kube_actors.store.disk import FileDisk
 else:
     __getattr__ = lazy_exports(__name__)
 

@@ -16,7 +16,7 @@ from attrs import define
 from kube_actors.actor import Child
 from kube_actors.api import BUILTIN
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.drop_in import wait_for_defaults
+from kube_actors.cluster.kind_replacement import wait_for_defaults
 from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn
 

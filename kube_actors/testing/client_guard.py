@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from kube_actors.cluster.drop_in import OWN_KUBECONFIG, client_environment
+from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
 from kube_actors.kubeconfig import BadKubeconfig, merge_files
 
 Server = tuple[str, int]

@@ -15,7 +15,7 @@ from types import ModuleType
 import pytest
 
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.drop_in import temporary_kubeconfig
+from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.testing.client_guard import ClientGuard, set_variables
 
 _OFFICIAL_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from kube_actors.cluster import read_cluster_file, sweep_scratch
-from kube_actors.cluster.drop_in import (
+from kube_actors.cluster.kind_replacement import (
     describe_cluster,
     machine_runtime,
     prepare_for_tests,

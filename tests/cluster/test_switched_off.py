@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.cluster.drop_in import prepare_for_tests
+from kube_actors.cluster.kind_replacement import prepare_for_tests
 from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio

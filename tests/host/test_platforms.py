@@ -16,7 +16,7 @@ from kube_actors.host import allocate, files, read_at, sync_data, write_at
 ROOT = Path(__file__).parents[2]
 COMMAND = "from kube_actors.cli import main; main()"
 LINUX_ONLY = (
-    "host/skipping/",
+    "host/time_skipping/",
     "host/redirect.py",
     "network/holder.py",
     "node/runtimes/process/",

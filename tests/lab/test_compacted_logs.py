@@ -17,8 +17,8 @@ from kube_actors.lab import (
     load_protocol,
     simulate,
 )
-from kube_actors.lab.page.view import describe_state
-from kube_actors.lab.system import first_conflict
+from kube_actors.lab.stepper_ui.view import describe_state
+from kube_actors.lab.untimed import first_conflict
 
 
 class Compacting(Node):

@@ -15,12 +15,12 @@ from kube_actors.cli.command import main
 from kube_actors.consensus.protocols.multi_paxos import MultiPaxos
 from kube_actors.faults import Entry, Schedule
 from kube_actors.lab import Node, Setup, load_protocol, run_seeds, simulate
-from kube_actors.lab.seeded import campaign
-from kube_actors.lab.seeded.calibration import Profile
-from kube_actors.lab.seeded.nemesis import Trial, run_mix
-from kube_actors.lab.seeded.promises import unpromised
-from kube_actors.lab.seeded.swarm import SIZES, Swarm, enabled_faults
-from kube_actors.lab.seeded.variants import Branch, draw_variant
+from kube_actors.lab.randomized import campaign
+from kube_actors.lab.randomized.calibration import Profile
+from kube_actors.lab.randomized.nemesis import Trial, run_mix
+from kube_actors.lab.randomized.promises import unpromised
+from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
+from kube_actors.lab.randomized.variants import Branch, draw_variant
 
 
 def test_corpus_prefers_rare_states_and_cheap_ways_to_them() -> None:

@@ -8,9 +8,9 @@ import pytest
 from benchmarks.lab.planted import HALVES, bugs
 from benchmarks.lab.planted.script import Script
 from kube_actors.lab import Setup, load_protocol
-from kube_actors.lab.seeded.calibration import calibrate
-from kube_actors.lab.seeded.nemesis import run_mix
-from kube_actors.lab.seeded.swarm import SIZES, Swarm, enabled_faults
+from kube_actors.lab.randomized.calibration import calibrate
+from kube_actors.lab.randomized.nemesis import run_mix
+from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
 
 SEEDS = {
     "CasPaxosAcknowledgesBeforeSync": 3,

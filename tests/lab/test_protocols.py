@@ -4,7 +4,7 @@ import pytest
 
 from kube_actors.consensus.loader import SHIPPED
 from kube_actors.lab import Setup, Stepper, load_protocol, random_schedule, run_seeds, simulate
-from kube_actors.lab.seeded import Counterexample
+from kube_actors.lab.randomized import Counterexample
 
 CORRECT = ["abd", "epaxos", "multi-paxos", "raft", "viewstamped"]
 FIRST_SEED = {

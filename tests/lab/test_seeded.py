@@ -26,7 +26,7 @@ from kube_actors.lab import (
     run_seeds,
     simulate,
 )
-from kube_actors.lab.seeded import GENERATED, faults_of
+from kube_actors.lab.randomized import GENERATED, faults_of
 
 QUIET = Setup(clients=0, duration_s=3.05, link_s=lambda *_: 0.01, disk_s=lambda *_: 0.01)
 

@@ -21,13 +21,13 @@ from kube_actors.lab import (
     run_seeds,
     simulate,
 )
-from kube_actors.lab.seeded import faults_of
-from kube_actors.lab.seeded.calibration import Profile, calibrate
-from kube_actors.lab.seeded.mix import Mix, Rule
-from kube_actors.lab.seeded.nemesis import run_mix
-from kube_actors.lab.seeded.overrides import overrides_of
-from kube_actors.lab.seeded.swarm import SIZES, Swarm, enabled_faults
-from kube_actors.lab.system import Subject
+from kube_actors.lab.randomized import faults_of
+from kube_actors.lab.randomized.calibration import Profile, calibrate
+from kube_actors.lab.randomized.mix import Mix, Rule
+from kube_actors.lab.randomized.nemesis import run_mix
+from kube_actors.lab.randomized.overrides import overrides_of
+from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
+from kube_actors.lab.untimed import Subject
 from kube_actors.simulation.protocol import MEMBERSHIP
 
 PAXOS = load_protocol("multi-paxos")

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from kube_actors.operators import Command, OperatorTest, Program, Record, search
-from kube_actors.operators.cache import Cache
+from kube_actors.operators.run_cache import Cache
 from tests.operators.corpus import FOLDER, SETUP
 
 FILES = {
@@ -83,7 +83,7 @@ def test_search_resumes_from_the_cache_unless_the_operator_behaves_differently(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # This stands for a change to an input that the fingerprint misses.
-    monkeypatch.setattr("kube_actors.operators.cache.entries.fingerprint", lambda *_: "0" * 32)
+    monkeypatch.setattr("kube_actors.operators.run_cache.entries.fingerprint", lambda *_: "0" * 32)
 
     def run_search(name: str) -> Any:
         program = Program(FOLDER / f"{name}.py", {"MENDED": "1"})

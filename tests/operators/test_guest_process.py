@@ -14,8 +14,8 @@ import pytest
 
 from kube_actors.operators import Program
 from kube_actors.operators.runners.network import OperatorNetwork
-from kube_actors.simulation.ambient import host_guests
 from kube_actors.simulation.files import HostView
+from kube_actors.simulation.in_process import host_guests
 from kube_actors.simulation.processes import (
     GuestProcess,
     Hooks,

@@ -20,7 +20,7 @@ import pytest
 from lightkube.resources.core_v1 import Namespace
 
 from kube_actors.operators import InvalidTest, OperatorTest, Program, run_once
-from kube_actors.simulation.ambient import epoch_of
+from kube_actors.simulation.in_process import epoch_of
 from tests.operators.corpus import FOLDER
 from tests.operators.scripts import script
 

@@ -14,10 +14,10 @@ from kube_actors.client import parse_condition
 from kube_actors.faults import Traced
 from kube_actors.operators import Key, OperatorTest, run_once
 from kube_actors.operators.paths import direct_steps
-from kube_actors.operators.recording.changes import condition_of, patch_of
-from kube_actors.operators.recording.scenario import _leave_out_unmet_waits, render
-from kube_actors.operators.recording.transcript import Call, Transcript
-from kube_actors.operators.recording.translation import Entry, translate
+from kube_actors.operators.scenario_recorder.changes import condition_of, patch_of
+from kube_actors.operators.scenario_recorder.scenario import _leave_out_unmet_waits, render
+from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
+from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.steps import parse_steps
 from tests.namespaces import offline
 from tests.operators.corpus import FOLDER, SETUP

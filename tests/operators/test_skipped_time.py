@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.host import skipping_obstacle
-from kube_actors.host.skipping import session
+from kube_actors.host.time_skipping import session
 from kube_actors.operators import Command, OperatorTest, run_once
 from kube_actors.operators.record import Remark
 from tests.programs import KUBECTL, find_program

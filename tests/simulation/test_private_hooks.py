@@ -55,9 +55,9 @@ def test_the_tables_list_every_private_name_that_the_loops_use() -> None:
     files = [
         "determinism",
         "virtual_time",
-        "ambient/guest_loop",
-        "ambient/loops",
-        "ambient/environment",
+        "in_process/guest_loop",
+        "in_process/loops",
+        "in_process/environment",
     ]
     source = "".join((root / f"{name}.py").read_text() for name in files)
     used = set(re.findall(r'(?:\.|"|def )(_[a-z]\w*)', source))

@@ -57,7 +57,7 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
 
     Unless seeds or --time are given, it stops after 1,000 seeds or 50 s of CPU time.
     """
-    from kube_actors.lab.system import find_mutant, with_mutant
+    from kube_actors.lab.untimed import find_mutant, with_mutant
 
     given["faults"] = ",".join(filter(None, [given["faults"], *campaign.faults]))
     findings = []
@@ -159,7 +159,7 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
 
 
 def _print_finding(finding: "Counterexample") -> None:
-    from kube_actors.lab.seeded import faults_of
+    from kube_actors.lab.randomized import faults_of
 
     entries = faults_of(finding.schedule)
     count = f"Its faults, shrunk from {len(faults_of(finding.original))} to {len(entries)}:"

@@ -39,7 +39,7 @@ def step(
     With --print, exit with 1 if the trace has a violation.
     """
     from kube_actors.lab import LabError, Stepper
-    from kube_actors.lab.page import StepperServer
+    from kube_actors.lab.stepper_ui import StepperServer
 
     with as_usage_error(LabError):
         if trace is not None:

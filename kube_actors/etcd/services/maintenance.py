@@ -14,6 +14,7 @@ from kube_actors.etcd.services.administration import Administration
 from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
+from kube_actors.store.backup import padding_of
 from kube_actors.store.messages import (
     ActivateAlarm,
     AlarmKind,
@@ -26,7 +27,6 @@ from kube_actors.store.messages import (
     MemberStatus,
     MoveLeader,
 )
-from kube_actors.store.saved import padding_of
 
 _BLOB_BYTES = 64 << 10
 VERSION = "3.5.1"

@@ -22,7 +22,7 @@ from kube_actors.lab.experiments.regions import (
     check_selectors,
     matrix_pairs,
 )
-from kube_actors.lab.seeded import ROUTES, Setup, check_fault
+from kube_actors.lab.randomized import ROUTES, Setup, check_fault
 from kube_actors.serialization import InputError, Malformed, read_document, shown
 
 logger = logging.getLogger(__name__)

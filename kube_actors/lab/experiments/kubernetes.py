@@ -29,7 +29,7 @@ from kube_actors.invariants import Livelock, Violation
 from kube_actors.lab.experiments.definition import Point
 from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.metrics import Sample, summarize
-from kube_actors.lab.seeded import Setup
+from kube_actors.lab.randomized import Setup
 from kube_actors.store import MemoryDisk, Range, StoreClient
 
 _ROLLOUT_S: Final = 40.0

@@ -18,7 +18,7 @@ from kube_actors.lab.experiments.definition import PLOTTED_SAMPLES, Experiment, 
 from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.metrics import Sample, explain_gap, find_metric, summarize
 from kube_actors.lab.experiments.results import Results, Row
-from kube_actors.lab.seeded import Outcome, Packet, Simulation, Watcher, check_determinism
+from kube_actors.lab.randomized import Outcome, Packet, Simulation, Watcher, check_determinism
 
 _AUDITED_S: Final = 0.5
 

@@ -23,7 +23,14 @@ from kube_actors.lab.maelstrom.messages import (
 from kube_actors.lab.maelstrom.process import NodeProcess
 from kube_actors.lab.maelstrom.services import new_services
 from kube_actors.lab.maelstrom.workloads import grid, maelstrom_workload
-from kube_actors.lab.seeded import Outcome, Setup, Simulation, Watcher, check_fault, random_schedule
+from kube_actors.lab.randomized import (
+    Outcome,
+    Setup,
+    Simulation,
+    Watcher,
+    check_fault,
+    random_schedule,
+)
 
 DEFAULT_FAULTS: Final = ("partition", "loss", "delay", "reorder", "pause")
 """Maelstrom's nodes need not survive a restart or a duplicated message, so those are optional."""

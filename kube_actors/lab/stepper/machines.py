@@ -10,7 +10,7 @@ from kube_actors.consensus import LabError, Request, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper.steps import Step, parse_step
-from kube_actors.lab.system import (
+from kube_actors.lab.untimed import (
     Driver,
     Input,
     Observer,

@@ -20,7 +20,7 @@ from kube_actors.lab.stepper.guard import guarded
 from kube_actors.lab.stepper.machines import GroupMachine, Message, ModelMachine, load_machine
 from kube_actors.lab.stepper.steps import REQUESTS, Step, parse_step
 from kube_actors.lab.stepper.trace import Trace
-from kube_actors.lab.system import RaftTimers, Subject
+from kube_actors.lab.untimed import RaftTimers, Subject
 
 _ROUTINE: Final = (*REQUESTS, "timeout", "deliver", "duplicate", "sync")
 _PAIRS_UP_TO: Final = 40

@@ -22,7 +22,7 @@ from kube_actors.lab.stepper.machines import (
 from kube_actors.lab.stepper.shrinker import shrink_trace
 from kube_actors.lab.stepper.steps import Step
 from kube_actors.lab.stepper.trace import Trace
-from kube_actors.lab.system import Subject, show
+from kube_actors.lab.untimed import Subject, show
 
 STABILIZE_STEPS_MAX: Final = 10_000
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 from attrs import Factory, field, frozen
 
 from kube_actors.consensus import LabError
-from kube_actors.lab.system import Subject
+from kube_actors.lab.untimed import Subject
 from kube_actors.serialization import Document, InputError, StrictConverter, read_document
 
 VERSION: Final = 1

@@ -13,7 +13,7 @@ from unittest import mock
 from kube_actors.campaign import describe_exception
 from kube_actors.operators.runners.network import API_HOST, OperatorNetwork
 from kube_actors.operators.runners.protocol import Output, Stage, environment_without
-from kube_actors.simulation.ambient import GuestLoop
+from kube_actors.simulation.in_process import GuestLoop
 
 Main = Callable[[], Awaitable[object]]
 

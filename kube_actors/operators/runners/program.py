@@ -26,8 +26,8 @@ from kube_actors.operators.runners.protocol import (
     given_arguments,
 )
 from kube_actors.simulation import determinism
-from kube_actors.simulation.ambient import epoch_of, host_guests
 from kube_actors.simulation.files import HostView
+from kube_actors.simulation.in_process import epoch_of, host_guests
 from kube_actors.simulation.processes import (
     GuestProcess,
     Hooks,

@@ -12,7 +12,6 @@ from attrs import evolve
 from kube_actors.campaign import Budget, Round, run_rounds
 from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.cache import Cache
 from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.confirmation import Attempt
@@ -21,6 +20,7 @@ from kube_actors.operators.grouping import index_of_cause
 from kube_actors.operators.injection_points import InjectionPoint, find_points
 from kube_actors.operators.record import Record
 from kube_actors.operators.run import check_start, run_once
+from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.generation import (
     MID_RECONCILE,
     OWN,

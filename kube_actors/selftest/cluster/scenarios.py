@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
 from kube_actors.cluster import ClusterConfig
-from kube_actors.cluster.protocol import choose_protocol
+from kube_actors.cluster.custom_consensus import choose_protocol
 from kube_actors.faults import Schedule, supported_faults
 from kube_actors.selftest.cluster.faults import Shape, draw_schedule
 from kube_actors.selftest.cluster.simulator import ClusterSimulation, Plan

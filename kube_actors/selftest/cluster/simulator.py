@@ -19,7 +19,7 @@ from kube_actors.campaign import Recording
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.client import Client
 from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER, Cluster, NodeSpec, Timings
-from kube_actors.cluster.protocol import STORE_INVARIANTS
+from kube_actors.cluster.custom_consensus import STORE_INVARIANTS
 from kube_actors.consensus import Node, Protocol
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.node import DEFAULT_CAPACITY, Script, Stage

@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 import anyio
 
 from kube_actors.actor import ActorError, Blob, Delivery
+from kube_actors.store.backup import encode_saved
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.group import (
     AddressBook,
@@ -25,7 +26,6 @@ from kube_actors.store.messages import (
     Proposal,
     SnapshotPart,
 )
-from kube_actors.store.saved import encode_saved
 from kube_actors.store.state import Applied, run_cooperatively
 
 MaintenanceRequest = Defragment | GetSnapshot | GetHash

@@ -12,8 +12,8 @@ from kube_actors.etcd.schema import pb
 from kube_actors.etcd.serving import etcd_server
 from kube_actors.grpc import Channel, Code, GrpcError
 from kube_actors.store import StoreClient
+from kube_actors.store.backup import disks_from_snapshot
 from kube_actors.store.messages import Put, Range, Txn
-from kube_actors.store.saved import disks_from_snapshot
 from tests.etcd.test_differential_auth import ANN, BEGIN, ROOT, Side, cheap, grant
 from tests.etcd.wires import ENTROPY, EtcdWorld, etcd_world, wired
 

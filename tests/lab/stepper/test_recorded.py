@@ -3,8 +3,8 @@
 import pytest
 
 from kube_actors.lab import Setup, Stepper, Trace, load_protocol, random_schedule
-from kube_actors.lab.seeded.recorder import replay
-from kube_actors.lab.system import Subject
+from kube_actors.lab.randomized.recorder import replay
+from kube_actors.lab.untimed import Subject
 
 SETUP = Setup(duration_s=1.0)
 NAMES = ("raft", "viewstamped", "multi-paxos", "abd")

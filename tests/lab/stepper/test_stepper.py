@@ -11,7 +11,7 @@ import pytest
 from kube_actors.invariants import InvariantViolation
 from kube_actors.lab import LabError, Stepper, Trace
 from kube_actors.lab.stepper.steps import Step, parse_step
-from kube_actors.lab.system import freeze
+from kube_actors.lab.untimed import freeze
 
 PROTOCOL = """
 from kube_actors.lab import Node

@@ -15,6 +15,8 @@ from kube_actors.store.auth import (
     without_token_key,
 )
 from kube_actors.store.auth.tokens import SWEEP_AT
+from kube_actors.store.backup import encode_saved
+from kube_actors.store.backup.snapshot_file import restored
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.messages import (
     ROOT,
@@ -45,8 +47,6 @@ from kube_actors.store.messages import (
     UserDelete,
     UserGrantRole,
 )
-from kube_actors.store.saved import encode_saved
-from kube_actors.store.saved.snapshot_file import restored
 from kube_actors.store.state import State, decode_state, encode_state
 
 READ, WRITE, READWRITE = PermissionKind.READ, PermissionKind.WRITE, PermissionKind.READWRITE

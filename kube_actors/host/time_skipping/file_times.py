@@ -1,0 +1,75 @@
+"""The times of files, which the kernel stamps by the machine's clock.
+
+A program that compares them with its own clock, as a check of a heartbeat file does, must not see
+them age by a jump before they were written. So the results of ``stat`` get the time that had been
+skipped when each stamp was made.
+"""
+
+import struct
+import time
+from bisect import bisect_right
+from typing import Final
+
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.processes import SECOND, Process, packed
+
+_RESULTS: Final = {4: 1, 5: 1, 6: 1, 262: 2, 332: 4}
+"""stat, fstat, lstat, newfstatat and statx, with the argument that points to the result."""
+STATS: Final = tuple(_RESULTS)
+UTIMENSAT: Final = 280
+_STATX: Final = 332
+_STAT_TIMES, _STATX_TIMES = range(72, 120, 16), range(64, 128, 16)
+_STAMP: Final = struct.Struct("<qI4x")
+_COARSE_CLOCK: Final = 5
+_EXACT_MIN_NS: Final = SECOND
+"""Stamps lag by up to a tick of the kernel, which is awaited after a jump of this length."""
+_NAMED_MAX: Final = 100_000
+
+
+class FileTimes:
+    """The history of jumps, and the times that programs have given to files themselves."""
+
+    def __init__(self) -> None:
+        self._jumped_ns: list[int] = []
+        self._skipped_ns = [0]
+        self._named: dict[int, None] = {}
+
+    def jumped(self, skipped_ns: int) -> None:
+        """Record a jump that is being made, while all threads sleep."""
+        now_ns, step_ns = time.time_ns(), skipped_ns - self._skipped_ns[-1]
+        self._jumped_ns.append(now_ns)
+        self._skipped_ns.append(skipped_ns)
+        while (
+            step_ns >= _EXACT_MIN_NS and 0 <= now_ns - time.clock_gettime_ns(_COARSE_CLOCK) < SECOND
+        ):
+            time.sleep(0.0002)
+
+    def shared(self, stamp_ns: int) -> int:
+        """Return a file's time on the shared clock."""
+        if stamp_ns in self._named or stamp_ns > time.time_ns():
+            return stamp_ns
+        return stamp_ns + self._skipped_ns[bisect_right(self._jumped_ns, stamp_ns)]
+
+    def note_named(self, process: Process, registers: ptrace.Registers) -> None:
+        """Remember the times that a call of ``utimensat`` names: they are on the shared clock."""
+        address = registers.arguments[2]
+        for seconds, rest_ns in _STAMP.iter_unpack(
+            process.clocks.read(address, 32) if address else b""
+        ):
+            if self._jumped_ns and seconds * SECOND + rest_ns >= self._jumped_ns[0]:
+                self._named[seconds * SECOND + rest_ns] = None
+        while len(self._named) > _NAMED_MAX:
+            del self._named[next(iter(self._named))]
+
+    def correct(self, process: Process, registers: ptrace.Registers) -> None:
+        """Rewrite the result of one of ``STATS``, which is returning. Raises OSError."""
+        call = registers.words[ptrace.ORIG_RAX]
+        if call not in _RESULTS or registers.words[ptrace.RAX]:
+            return
+        offsets = _STATX_TIMES if call == _STATX else _STAT_TIMES
+        address = registers.arguments[_RESULTS[call]] + offsets.start
+        stamps = _STAMP.iter_unpack(process.clocks.read(address, offsets.stop - offsets.start))
+        for index, (seconds, rest_ns) in enumerate(stamps):
+            stamp_ns = seconds * SECOND + rest_ns
+            if (shared_ns := self.shared(stamp_ns)) != stamp_ns:
+                process.clocks.write(address + index * _STAMP.size, packed(shared_ns))

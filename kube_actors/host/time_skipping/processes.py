@@ -1,0 +1,157 @@
+"""The shared clock, and a traced process: its own clocks, its memory and its descriptors.
+
+Times are nanoseconds on the shared monotonic clock, unless a name says otherwise.
+"""
+
+import os
+import struct
+import time
+from typing import Final
+
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.vdso import Adjustment, ShiftedClocks
+
+SECOND: Final = 10**9
+NEVER: Final = 1 << 62
+_FOREVER_NS: Final = 10 * 365 * 86400 * SECOND
+"""A longer timeout means "no timeout", as in ``sleep infinity``."""
+_PIDFD_OPEN, _PIDFD_GETFD = 434, 438
+_PAIR: Final = struct.Struct("<qq")
+
+
+def read_file(path: str) -> bytes:
+    """Return the start of a file in /proc, which is the whole of most. Raises OSError."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(descriptor, 16384)
+    finally:
+        os.close(descriptor)
+
+
+def field(text: bytes, name: bytes) -> bytes:
+    """Return the first word after ``name:`` in a file like /proc/PID/status. Raises OSError."""
+    words = (b"\n" + text).partition(b"\n" + name + b":")[2].split(None, 1)
+    if not words:
+        raise ProcessLookupError(f"/proc has no {name.decode()}")
+    return words[0]
+
+
+def packed(time_ns: int, unit_ns: int = 1) -> bytes:
+    """Return a ``timespec``, or with a unit of 1,000 a ``timeval``."""
+    seconds, rest_ns = divmod(max(0, time_ns), SECOND)
+    return _PAIR.pack(seconds, rest_ns // unit_ns)
+
+
+class SharedClock:
+    """The machine's clocks, plus all the time that has been skipped."""
+
+    def __init__(self) -> None:
+        self.skipped_ns = 0
+
+    def now(self) -> int:
+        """Return the monotonic time."""
+        return time.monotonic_ns() + self.skipped_ns
+
+
+class Process:
+    """A traced process. Its methods raise OSError once it has ended.
+
+    Attributes:
+        cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
+        has_run: Whether it has run since its descriptors were last read.
+        has_connected: Whether it has called ``connect`` since then.
+        shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
+    """
+
+    clocks: ShiftedClocks
+
+    def __init__(self, pid: int, shared: SharedClock) -> None:
+        self.pid, self.shared = pid, shared
+        self.cpu_clock = ~pid << 3 | 2
+        self.cpu_ns, self.has_run, self.has_connected = -1, True, False
+        self.is_shifted = self.shares_memory = False
+        self._pending: Adjustment | None = None
+        self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
+
+    def shift_clocks(self, parent: "Process | None" = None) -> None:
+        """Put it on the shared clock, at its birth or after ``exec``, which keeps its skew."""
+        kept, self._pending = self._pending or self.adjustment, None
+        self._release_memory()
+        inherited = parent.clocks if parent and parent.is_shifted else None
+        self.clocks, self.is_shifted = ShiftedClocks(self.pid, inherited), True
+        self.shares_memory = False
+        self.clocks.skip_to(self.shared.skipped_ns)
+        if any(kept):
+            self.clocks.adjust(kept)
+
+    def adjust(self, offset_s: float, rate: float) -> float:
+        """Set its skew and drift, and return the factor by which that stretches its waits."""
+        before = self.adjustment
+        changed = before.changed(self.shared.skipped_ns, offset_s, rate)
+        if self.shares_memory:
+            self._pending = changed
+            return 1.0
+        self.clocks.adjust(changed)
+        return before.rate / changed.rate
+
+    @property
+    def name(self) -> str:
+        """The name of its program."""
+        try:
+            return read_file(f"/proc/{self.pid}/comm").decode(errors="replace").strip()
+        except OSError:
+            return f"process {self.pid}"
+
+    @property
+    def adjustment(self) -> Adjustment:
+        """Its skew and drift."""
+        return self.clocks.adjustment if self.is_shifted else Adjustment()
+
+    def reading(self, clock: int, *, is_wall: bool) -> int:
+        """Return what the process reads from a clock now."""
+        shared_ns = time.clock_gettime_ns(clock) + self.shared.skipped_ns
+        return self.adjustment.read(shared_ns, is_wall=is_wall)
+
+    def after(self, duration_ns: int) -> int:
+        """Return the time at which its clock will have advanced by ``duration_ns``."""
+        if duration_ns > _FOREVER_NS:
+            return NEVER
+        return self.shared.now() + int(duration_ns / self.adjustment.rate) + 1
+
+    def until(self, due_ns: int) -> int:
+        """Return what is left until ``due_ns``, by its clock."""
+        return int((due_ns - self.shared.now()) * self.adjustment.rate)
+
+    def read_time(self, address: int, unit_ns: int = 1) -> int:
+        """Read a ``timespec``, or with a unit of 1,000 a ``timeval``. Raises ValueError too."""
+        seconds, fraction = _PAIR.unpack(self.clocks.read(address, _PAIR.size))
+        if seconds < 0 or not 0 <= fraction * unit_ns < SECOND:
+            raise ValueError("the time is out of range")
+        return int(seconds * SECOND + fraction * unit_ns)
+
+    def borrow(self, descriptor: int) -> int:
+        """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""
+        return ptrace.checked(ptrace.libc.syscall(_PIDFD_GETFD, self._pidfd, descriptor, 0))
+
+    def descriptors(self) -> dict[int, str]:
+        """Return what each of its descriptors refers to, such as ``socket:[7]``."""
+        found, directory = {}, os.open(f"/proc/{self.pid}/fd", os.O_RDONLY)
+        try:
+            for name in os.listdir(directory):
+                try:
+                    found[int(name)] = os.readlink(name, dir_fd=directory)
+                except FileNotFoundError:
+                    continue
+        finally:
+            os.close(directory)
+        return found
+
+    def close(self) -> None:
+        """Release what the tracer holds of it."""
+        self._release_memory()
+        os.close(self._pidfd)
+
+    def _release_memory(self) -> None:
+        if self.is_shifted:
+            self.is_shifted = False
+            self.clocks.close()

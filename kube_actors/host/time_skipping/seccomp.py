@@ -1,0 +1,88 @@
+"""The seccomp filter that stops a process at the few system calls that the tracer must see.
+
+All other calls run at full speed. A filter is inherited and cannot be removed, so only descendants
+get it, and never the process that asked for skipped time.
+"""
+
+import errno
+import os
+import struct
+from functools import cache
+from typing import Final
+
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT
+from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, STUB_MARK, ShiftedClocks
+
+GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME = 36, 37, 38, 96, 201
+TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, CLOCK_GETTIME = 223, 224, 226, 228
+CONNECT, TIMERFD_SETTIME, TIMERFD_GETTIME = 42, 286, 287
+_ALWAYS: Final = (
+    *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, CONNECT, UTIMENSAT, *STATS),
+    *(TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, TIMERFD_SETTIME, TIMERFD_GETTIME),
+)
+_IN_MILLISECONDS: Final = {7: 2, 232: 3, 281: 3}
+"""poll, epoll_wait and epoll_pwait, with the argument that is their timeout."""
+_BY_ADDRESS: Final = {23: 4, 270: 4, 271: 2, 441: 3}
+"""select, pselect6, ppoll and epoll_pwait2, with the argument that points to their timeout."""
+POLLS: Final = frozenset((*_IN_MILLISECONDS, *_BY_ADDRESS))
+"""The waits that can wake and sleep again inside the kernel, which looks like a new call."""
+_POLL_MIN_MS: Final = 250
+"""A stop at each shorter wait would slow busy event loops too much."""
+_LOAD, _IF_EQUAL, _IF_AT_LEAST, _RETURN = 0x20, 0x15, 0x35, 0x06
+_NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
+_X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000
+_PRCTL, _NO_NEW_PRIVS = 157, 38
+_SECCOMP, _SET_FILTER, _KEEP_SPECULATION = 317, 1, 4
+_BELOW_RED_ZONE: Final = 1024
+
+
+def _poll_lines(call: int) -> list[tuple[int, str, str, int]]:
+    """Return the instructions that report one of ``POLLS`` if it has a timeout that matters."""
+    if call in _BY_ADDRESS:
+        index, tests = _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)]
+    else:
+        index = _IN_MILLISECONDS[call]
+        tests = [
+            (_IF_AT_LEAST, "allow", "", 1 << 31),
+            (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS),
+        ]
+    load = (_LOAD, "", "", _FIRST_ARGUMENT + 8 * index)
+    return [(_IF_EQUAL, "", f"skip {1 + len(tests)}", call), load, *tests]
+
+
+@cache
+def _program() -> bytes:
+    lines = [
+        (_LOAD, "", "", _ARCHITECTURE),
+        (_IF_EQUAL, "", "allow", _X86_64),
+        (_LOAD, "", "", _NUMBER),
+        *((_IF_EQUAL, "trace", "", call) for call in _ALWAYS),
+        *(line for call in sorted(POLLS) for line in _poll_lines(call)),
+        (_IF_EQUAL, "", "allow", CLOCK_GETTIME),
+        (_LOAD, "", "", _FIFTH_ARGUMENT),
+        (_IF_EQUAL, "allow", "", STUB_MARK),
+        (_LOAD, "", "", _FIRST_ARGUMENT),
+        *((_IF_EQUAL, "trace", "", clock) for clock in ELAPSED_CLOCKS),
+        (_RETURN, "", "", _ALLOW),
+        (_RETURN, "", "", _TRACE),
+    ]
+    code = b""
+    for after, (operation, if_true, if_false, value) in enumerate(reversed(lines)):
+        distance = {"": 0, "skip 2": 2, "skip 3": 3, "allow": after - 2, "trace": after - 1}
+        code = struct.pack("<HBBI", operation, distance[if_true], distance[if_false], value) + code
+    return code
+
+
+def install_filter(pid: int, clocks: ShiftedClocks) -> None:
+    """Give the filter to a process that has stopped at its birth. Raises OSError, ThreadEnded."""
+    program = _program()
+    address = ptrace.Registers(pid).words[ptrace.RSP] - _BELOW_RED_ZONE
+    clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)
+    call = (pid, clocks.syscall_at, _SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
+    result = ptrace.inject(*call)
+    if result == -errno.EACCES:  # Without CAP_SYS_ADMIN, it has to give up setuid programs.
+        ptrace.inject(pid, clocks.syscall_at, _PRCTL, _NO_NEW_PRIVS, 1, 0, 0, 0)
+        result = ptrace.inject(*call)
+    if result:
+        raise OSError(-result, f"seccomp: {os.strerror(-result)}")

@@ -1,0 +1,222 @@
+"""Skipped time as the process that asks for it sees it: start, requests to the tracer, and end."""
+
+import ctypes
+import json
+import math
+import os
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import cache
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from kube_actors.host.forking import close_on_fork
+from kube_actors.host.time_skipping.vdso import ShiftedClocks, shifting_obstacle
+
+_SET_PTRACER: Final = 0x59616D61
+_NOTED_S: Final = 1.0
+_SELF_TEST_S: Final = 60.0
+_PACKAGES: Final = ("kube_actors.host.time_skipping", "kube_actors.host", "kube_actors")
+_WITHOUT_PARENTS: Final = f"""
+import sys
+for name, path in {list(zip(_PACKAGES, map(str, Path(__file__).parents), strict=False))!r}:
+    sys.modules[name] = type(sys)(name)
+    sys.modules[name].__path__ = [path]
+"""
+"""Lets a helper import this package's files, and nothing else of ours, so that it starts fast."""
+
+
+class Status(NamedTuple):
+    """The totals of a session of skipped time: its jumps, and what held the clock.
+
+    Attributes:
+        skipped_s: The sum of all jumps.
+        jumps: Their number.
+        held_s: For how many real seconds each reason other than work has held the clock.
+    """
+
+    skipped_s: float
+    jumps: int
+    held_s: dict[str, float]
+
+    @property
+    def notes(self) -> list[str]:
+        """A sentence for each reason that has held the clock for a second, the longest first."""
+        reasons = (reason for reason, held_s in self.held_s.items() if held_s >= _NOTED_S)
+        return [f"some waiting was in real time: {reason}" for reason in reasons]
+
+    @property
+    def summary(self) -> list[str]:
+        """A sentence on how much was skipped, and the notes."""
+        return [f"{self.skipped_s:,.0f} s of idle time were skipped", *self.notes]
+
+
+def _helper(module: str, argument: str = "") -> list[str]:
+    script = f"{_WITHOUT_PARENTS}from {_PACKAGES[0]}.{module} import main\nmain({argument})"
+    return [sys.executable, "-I", "-S", "-c", script]
+
+
+class Session:
+    """Puts this process, and all that it starts, on skipped time. Raises OSError."""
+
+    def __init__(self) -> None:
+        self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        close_on_fork(self._channel).settimeout(None)
+        self._pid, self._asking = os.getpid(), threading.Lock()
+        with theirs:
+            theirs.settimeout(None)
+            self._tracer = subprocess.Popen(
+                _helper("tracer", str(theirs.fileno())),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                pass_fds=[theirs.fileno()],
+                start_new_session=True,
+            )
+        # Where Yama lets a process trace only its descendants, this names an exception.
+        ctypes.CDLL(None).prctl(_SET_PTRACER, ctypes.c_long(self._tracer.pid))
+        try:
+            if (obstacle := self._ask("start")) != "":
+                raise OSError(obstacle or "the tracer has failed")
+        except BaseException:
+            self._end_tracer()
+            raise
+
+    @property
+    def is_active(self) -> bool:
+        """True if the session is open and belongs to this process, not to its parent."""
+        return self._pid == os.getpid() and self._channel.fileno() >= 0
+
+    def tell(self, *request: object) -> None:
+        """Send a request that has no answer."""
+        with suppress(OSError):
+            self._channel.send(json.dumps(request).encode(), socket.MSG_NOSIGNAL)
+
+    def _ask(self, request: str) -> Any:
+        with self._asking, suppress(OSError):
+            self.tell(request)
+            return json.loads(self._channel.recv(1 << 16) or b"null")
+        return None
+
+    def status(self) -> Status:
+        """Return what has been skipped."""
+        return Status(*(self._ask("status") or (0.0, 0, {"the tracer has failed": math.inf})))
+
+    def close(self) -> None:
+        """Kill the processes that were started meanwhile, and return to the machine's clock."""
+        if self.is_active:
+            with closing(ShiftedClocks(self._pid)) as clocks:
+                self._end_tracer()
+                clocks.skip_to(0)
+
+    def _end_tracer(self) -> None:
+        with self._channel:
+            self.tell("stop")
+            self._tracer.wait()
+
+
+_sessions: Final[list[Session]] = []
+
+
+def _current() -> Session | None:
+    return _sessions[-1] if _sessions and _sessions[-1].is_active else None
+
+
+def is_skipping() -> bool:
+    """Check whether this process is inside ``skipped_time``."""
+    return _current() is not None
+
+
+def _is_traced() -> bool:
+    return b"\nTracerPid:\t0\n" not in Path("/proc/self/status").read_bytes()
+
+
+def skipping_obstacle() -> str:
+    """Return why this process cannot skip time, or "" if it can. The first call tries it out."""
+    if is_skipping():
+        return ""
+    if obstacle := shifting_obstacle():
+        return obstacle
+    return "this process is already traced, as by a debugger" if _is_traced() else _self_test()
+
+
+@cache
+def _self_test() -> str:
+    try:
+        done = subprocess.run(
+            _helper("self_test"), capture_output=True, text=True, timeout=_SELF_TEST_S, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return "a test process did not finish"
+    return (
+        ""
+        if done.stdout == "skipped\n"
+        else done.stderr.strip().rpartition("\n")[2] or "a test process failed"
+    )
+
+
+@contextmanager
+def skipped_time(warn: Callable[[str], object], *, relaxed: bool = False) -> Iterator[None]:
+    """Inside the block, this process and all that it starts share a clock that jumps when all wait.
+
+    At the end, those processes are killed and this one's clocks step back to the machine's. A block
+    inside another has no effect of its own. Where time cannot be skipped, ``warn`` gets the reason
+    and the block runs in real time. A ``relaxed`` tracer looks at working threads less often, so a
+    wait that begins meanwhile may end 40 ms late instead of 8.
+    """
+    with ExitStack() as stack:
+        if not (is_skipping() or (obstacle := skipping_obstacle())):
+            try:
+                _sessions.append(stack.enter_context(closing(Session())))
+                stack.callback(_sessions.pop)
+                if relaxed:
+                    _tell("relax")
+            except OSError as error:
+                obstacle = str(error)
+        if not is_skipping():
+            warn(f"idle time cannot be skipped, so this runs in real time: {obstacle}")
+        yield
+
+
+def _tell(*request: object) -> None:
+    if session := _current():
+        session.tell(*request)
+
+
+def skipping_status() -> Status:
+    """Return what the present block of ``skipped_time`` has done; outside one, nothing."""
+    session = _current()
+    return session.status() if session else Status(0.0, 0, {})
+
+
+@contextmanager
+def real_time_only(reason: str = "") -> Iterator[None]:
+    """Skip nothing inside the block. A ``reason`` appears in the status."""
+    _tell("hold", reason, 1)
+    try:
+        yield
+    finally:
+        _tell("hold", reason, -1)
+
+
+@contextmanager
+def coarse_jumps(stride_s: float) -> Iterator[None]:
+    """Jump by at least ``stride_s`` inside the block, so a wait may end that much too late."""
+    _tell("stride", stride_s)
+    try:
+        yield
+    finally:
+        _tell("stride", 0)
+
+
+def links_changed(*, is_cut: bool | None = None) -> None:
+    """Say that packets have another fate from now and, if known, whether a link drops them all."""
+    _tell("links", is_cut)
+
+
+def adjust_clock(pid: int, offset_s: float, rate: float) -> None:
+    """Put a traced process's wall clock this far ahead, and let its clocks run at ``rate``."""
+    _tell("adjust", pid, offset_s, rate)

@@ -1,0 +1,218 @@
+"""A traced thread: the wait in which it sleeps, and what a stop does to that wait."""
+
+import errno
+import os
+import signal
+from collections.abc import Collection
+from typing import Final
+
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.processes import (
+    NEVER,
+    SECOND,
+    Process,
+    field,
+    packed,
+    read_file,
+)
+from kube_actors.host.time_skipping.waits import (
+    ENDLESS,
+    RESTART,
+    WORKING,
+    Arguments,
+    Wait,
+    decode,
+    restarted_call,
+)
+
+_RESTART_UNLESS_HANDLED: Final = -514
+_INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
+"""The results of an interrupted call, with the kernel's internal codes for restarting it."""
+_STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_SLEEPS: Final = b"voluntary_ctxt_switches"
+
+
+class Thread:
+    """One thread. Its methods raise OSError once it has ended.
+
+    Attributes:
+        wait: What it did when it was last read.
+        is_paused: Whether a signal has stopped it, until SIGCONT.
+    """
+
+    def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
+        self.process, self.number, self._foreign = process, number, foreign
+        self.wait, self.is_paused = WORKING, False
+        self._directory = f"/proc/{process.pid}/task/{number}"
+        self._files: list[int] = []
+        self._line = self._runs = b""
+        # The last wait stays known while the thread runs, because it may go on after a stop.
+        self._last: tuple[Arguments, Wait] = ((), WORKING)
+        self._poll: Arguments = ()
+        self._call = self._sleeps = self._skipped_ns = -1
+        self._exited_ns = NEVER
+        self._goes_on = self._is_expiring = self._was_paused = False
+
+    def open(self) -> None:
+        """Open its files in /proc, which a later change of its user could prevent."""
+        for name in ("syscall", "schedstat", "status")[len(self._files) :]:
+            self._files.append(os.open(f"{self._directory}/{name}", os.O_RDONLY))
+
+    def close(self) -> None:
+        """Close its files. From now on it reads as one that never wakes."""
+        self.is_paused = True
+        while self._files:
+            os.close(self._files.pop())
+
+    def still_sleeps(self) -> bool:
+        """Check that nothing has woken it since it was read, even if it has not run yet."""
+        line = os.pread(self._files[0], 256, 0)
+        if line == self._line or (self.is_paused and not line.startswith(b"running")):
+            return True
+        self.wait, self.process.cpu_ns = WORKING, -1
+        return False
+
+    def read(self) -> Wait:
+        """Find out what it does, if it has run since it was last read."""
+        if self.is_paused:
+            self.wait = ENDLESS
+            return ENDLESS
+        try:
+            self.wait = self._read()
+        except PermissionError:
+            self.wait = Wait(hold=f"{self.process.name} does not let itself be inspected")
+        except (OSError, ValueError):
+            self.wait = WORKING
+        return self.wait
+
+    def _read(self) -> Wait:
+        if len(self._files) < 3:
+            self.open()
+        if self._is_expiring:
+            return WORKING
+        runs = os.pread(self._files[1], 128, 0)
+        is_same = runs == self._runs and not self._last[1].hold
+        if is_same and not self.wait.hold and self._line:
+            return self._last[1]  # It has not run. If it has been woken, still_sleeps shows that.
+        if (line := os.pread(self._files[0], 256, 0)).startswith(b"running"):
+            return WORKING
+        if is_same and line == self._line:
+            return self._last[1]
+        if not self.process.is_shifted:
+            return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
+        words = line.split()
+        call, arguments = int(words[0]), tuple(int(word, 16) for word in words[1:8])
+        status = self._status()
+        # Any call can wait for a disk or a lock of the kernel, or have stopped for the tracer.
+        if (state := field(status, b"State")) not in (b"S", b"Z"):
+            return WORKING
+        if state == b"Z":  # Usually the other threads are about to follow.
+            now_ns = self.process.shared.now()
+            self._exited_ns = min(self._exited_ns, now_ns)
+            is_alone = now_ns > self._exited_ns + SECOND
+            reason = f"the first thread of {self.process.name} has exited"
+            return Wait(hold=reason) if is_alone else WORKING
+        if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
+            return WORKING
+        may_go_on = self._goes_on or arguments == self._poll
+        if not (may_go_on and self._is_last(call, arguments, status, 1)):
+            self._begin(call, arguments, status)
+        self._line, self._runs = line, runs
+        self._goes_on = self._was_paused = False
+        return self._last[1]
+
+    def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
+        if call != RESTART:
+            self._call = call
+        elif arguments != self._last[0] or self._call == RESTART:
+            self._call = restarted_call(read_file(f"{self._directory}/wchan"), arguments)
+        self._last = ((), WORKING)
+        wait = decode(self.process, self._call, arguments, self._foreign)
+        self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
+        self._sleeps = int(field(status, _SLEEPS))
+
+    def _status(self) -> bytes:
+        return os.pread(self._files[2], 16384, 0)
+
+    def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
+        """Check that this is the last wait still, and no later one with the same arguments.
+
+        Unless the filter reports it, a later one shows in how often the thread has gone to sleep
+        since; a stop counts as once.
+        """
+        if arguments != self._last[0] or self._last[1].hold:
+            return False
+        before, self._sleeps = self._sleeps, int(field(status, _SLEEPS))
+        return call == RESTART or arguments == self._poll or self._sleeps <= before + sleeps_max
+
+    def rescale(self, factor: float) -> None:
+        """Follow a change of its process's clocks, which stretches durations by ``factor``."""
+        arguments, wait = self._last
+        if wait.is_absolute:
+            self._line, self._goes_on = b"", False
+        elif wait.due_ns != NEVER:
+            now_ns = self.process.shared.now()
+            due_ns = now_ns + int((wait.due_ns - now_ns) * factor)
+            self._last, self._skipped_ns = (arguments, wait._replace(due_ns=due_ns)), -1
+        self.process.cpu_ns = -1
+
+    @property
+    def oversleeps(self) -> bool:
+        """True if the kernel would end its wait later than the shared clock says."""
+        is_late = self.wait.is_absolute or self.process.adjustment.drift
+        return bool(is_late) or self._skipped_ns != self.process.shared.skipped_ns
+
+    def expire(self) -> None:
+        """End its wait, which is due, unless the kernel does that at this moment anyway."""
+        oversleeps, self.wait, self.process.cpu_ns = self.oversleeps, WORKING, -1
+        if oversleeps and os.pread(self._files[1], 128, 0) == self._runs:
+            ptrace.request(ptrace.INTERRUPT, self.number)
+            self._is_expiring = True
+
+    def woke(self) -> None:
+        """Forget its wait: it has stopped at a system call of another kind."""
+        self.wait, self._line, self._last = WORKING, b"", ((), WORKING)
+        self._goes_on = self._is_expiring = False
+
+    def enters_poll(self, arguments: Arguments) -> None:
+        """Note the start of a wait that the filter reports, or its restart after a stop."""
+        last = self._last if self._goes_on and arguments == self._last[0] else ((), WORKING)
+        self.woke()
+        self._last, self._poll = last, arguments
+
+    def stopped(self, number: int, *, is_delivery: bool) -> None:
+        """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""
+        is_expiring, self._is_expiring = self._is_expiring, False
+        sleeps_max = 2 if self._goes_on else 1 if self._line else -1
+        self.wait, self._line = WORKING, b""
+        self._was_paused |= number in _STOP_SIGNALS
+        self.open()
+        registers = ptrace.Registers(self.number)
+        call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
+        if call < 0 or result not in _INTERRUPTED or not self.process.is_shifted:
+            self._goes_on = False
+            return
+        arguments = registers.arguments
+        if is_expiring and arguments == self._last[0]:
+            self._time_out(registers)
+            return
+        wait, status = self._last[1], self._status()
+        if not self._is_last(call, arguments, status, sleeps_max):
+            self._begin(call, arguments, status)
+        elif wait.left_at and wait.due_ns != NEVER and result != -errno.EINTR:
+            left = packed(self.process.until(wait.due_ns), wait.unit_ns)
+            self.process.clocks.write(wait.left_at, left)
+        # Only under a tracer does an ignored signal interrupt a call, so hide that.
+        if result == -errno.EINTR and not self._was_paused:
+            registers.words[ptrace.RAX] = _RESTART_UNLESS_HANDLED
+            registers.store()
+        is_over = result == -errno.EINTR and self._was_paused
+        is_handled = is_delivery and int(field(status, b"SigCgt"), 16) >> (number - 1) & 1
+        self._goes_on = self._last[1].result is not None and not (is_over or is_handled)
+
+    def _time_out(self, registers: ptrace.Registers) -> None:
+        wait, self._last, self._goes_on = self._last[1], ((), WORKING), False
+        if wait.result is not None:
+            registers.finish(wait.result)
+        elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:  # Else it is read-only.
+            self.process.clocks.write(wait.left_at, bytes(16))

@@ -1,0 +1,220 @@
+"""Alarms, interval timers, POSIX timers and timerfds.
+
+The kernel would run a timer on the machine's clock, so the tracer keeps it and fires it. Timers of
+CPU time, and calls with wrong arguments, are left to the kernel.
+"""
+
+import fcntl
+import os
+import signal
+import struct
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from typing import Final
+
+from kube_actors.host.time_skipping import ptrace, seccomp
+from kube_actors.host.time_skipping.processes import (
+    NEVER,
+    SECOND,
+    Process,
+    field,
+    packed,
+    read_file,
+)
+from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
+from kube_actors.host.time_skipping.waits import Arguments
+
+_QUEUE_SIGNAL, _QUEUE_THREAD_SIGNAL, _SI_TIMER = 129, 297, -2
+_SET_TICKS: Final = 0x40085400
+_TIMERFD: Final = "anon_inode:[timerfd]"
+_PARKED_NS: Final = 100 * 365 * 86400 * SECOND
+
+
+class _Timer:
+    def __init__(self, process: Process, fire: Callable[[int], object]) -> None:
+        self.process, self.fire = process, fire
+        self.due_ns, self.interval_ns = NEVER, 0
+
+    def setting(self, unit_ns: int = 1) -> bytes:
+        left_ns = max(unit_ns, self.process.until(self.due_ns)) * (self.due_ns != NEVER)
+        return packed(self.interval_ns, unit_ns) + packed(left_ns, unit_ns)
+
+
+_Key = tuple[int, int]
+"""A process and one of its POSIX timers or -1 for its alarm; or 0 and the mark of a timerfd."""
+
+
+class Timers:
+    """The timers of all processes; ``processes`` returns those that may share a timerfd."""
+
+    def __init__(self, processes: Callable[[], Iterable[Process]]) -> None:
+        self._processes = processes
+        self._timers: dict[_Key, _Timer] = {}
+        self._marks = count(1)
+
+    def next_due_ns(self) -> int:
+        """Return the time of the next timer."""
+        return min([timer.due_ns for timer in self._timers.values()], default=NEVER)
+
+    def fire(self, now_ns: int) -> bool:
+        """Fire the timers that are due, and return whether there was one."""
+        due = [item for item in self._timers.items() if item[1].due_ns <= now_ns]
+        for key, timer in due:
+            period_ns = int(timer.interval_ns / timer.process.adjustment.rate)
+            times = (now_ns - timer.due_ns) // period_ns + 1 if period_ns else 1
+            timer.due_ns += times * period_ns
+            try:
+                timer.fire(times)
+            except OSError:
+                period_ns = 0
+            if not period_ns:
+                del self._timers[key]
+        return bool(due)
+
+    def forget(self, process: Process, *, keep_alarm: bool = False) -> None:
+        """Drop the timers of a process that has ended; ``exec`` keeps only its alarm."""
+        for pid, number in list(self._timers):
+            if pid == process.pid and not (keep_alarm and number < 0):
+                del self._timers[pid, number]
+
+    def rescale(self, process: Process, factor: float) -> None:
+        """Stretch the time that is left of a process's timers, whose clock has a new rate."""
+        now_ns = process.shared.now()
+        for timer in self._timers.values():
+            if timer.process is process:
+                timer.due_ns = now_ns + int((timer.due_ns - now_ns) * factor)
+
+    def answer(self, process: Process, registers: ptrace.Registers) -> None:
+        """Make the call at which a thread has stopped, or leave it to the kernel."""
+        call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
+        result = None
+        with suppress(OSError, ValueError):
+            if call in (seccomp.ALARM, seccomp.SETITIMER, seccomp.GETITIMER):
+                result = self._alarm(process, call, arguments)
+            elif call in (seccomp.TIMER_SETTIME, seccomp.TIMER_GETTIME, seccomp.TIMER_DELETE):
+                result = self._posix_timer(process, call, arguments)
+            elif call in (seccomp.TIMERFD_SETTIME, seccomp.TIMERFD_GETTIME):
+                result = self._timerfd(process, call, arguments)
+        if result is not None:
+            registers.finish(result)
+
+    def _report(self, process: Process, key: _Key, address: int, unit_ns: int = 1) -> None:
+        if address:
+            timer = self._timers.get(key)
+            process.clocks.write(address, timer.setting(unit_ns) if timer else bytes(32))
+
+    def _set(self, key: _Key, timer: _Timer) -> None:
+        if timer.due_ns == NEVER:
+            self._timers.pop(key, None)
+        else:
+            self._timers[key] = timer
+
+    def _alarm(self, process: Process, call: int, arguments: Arguments) -> int | None:
+        key, first = (process.pid, -1), arguments[0] & 0xFFFFFFFF
+        timer = _Timer(process, lambda times: os.kill(process.pid, signal.SIGALRM))
+        if call == seccomp.ALARM:
+            old = self._timers.get(key)
+            timer.due_ns = process.after(first * SECOND) if first else NEVER
+            self._set(key, timer)
+            return max(1, round(process.until(old.due_ns) / SECOND)) if old else 0
+        if first != signal.ITIMER_REAL:
+            return None
+        if call == seccomp.GETITIMER:
+            self._report(process, key, arguments[1], 1000)
+            return 0
+        if arguments[1]:
+            _arm(timer, arguments[1], None, 1000)
+        self._report(process, key, arguments[2], 1000)
+        self._set(key, timer)
+        return 0
+
+    def _posix_timer(self, process: Process, call: int, arguments: Arguments) -> int | None:
+        key = (process.pid, arguments[0] & 0x7FFFFFFF)
+        if call == seccomp.TIMER_DELETE:
+            self._timers.pop(key, None)
+            return None
+        with open(f"/proc/{process.pid}/timers", "rb") as file:
+            text = file.read().partition(b"ID: %d\n" % key[1])[2]
+        if (clock := int(field(text, b"ClockID"))) not in ELAPSED_CLOCKS:
+            return None
+        if call == seccomp.TIMER_GETTIME:
+            self._report(process, key, arguments[1])
+            return 0
+        timer = _Timer(process, partial(_notify, key, text))
+        _arm(timer, arguments[2], clock if arguments[1] & 1 else None)
+        self._report(process, key, arguments[3])
+        self._set(key, timer)
+        return 0
+
+    def _timerfd(self, process: Process, call: int, arguments: Arguments) -> int | None:
+        """The kernel's timer is parked in the far future, with a mark as its interval."""
+        descriptor = arguments[0] & 0xFFFFFFFF
+        text = read_file(f"/proc/{process.pid}/fdinfo/{descriptor}")
+        clock, old_key = int(field(text, b"clockid")), (0, _mark_of(text))
+        if call == seccomp.TIMERFD_GETTIME:
+            self._report(process, old_key, arguments[1])
+            return 0
+        mark = next(self._marks)
+        timer = _Timer(process, partial(self._tick, process, descriptor, mark))
+        _arm(timer, arguments[2], clock if arguments[1] & 1 else None)
+        self._report(process, old_key, arguments[3])
+        borrowed = process.borrow(descriptor)
+        ptrace.libc.timerfd_settime(borrowed, 0, packed(mark) + packed(_PARKED_NS), None)
+        os.close(borrowed)
+        self._timers.pop(old_key, None)
+        self._set((0, mark), timer)
+        return 0
+
+    def _tick(self, owner: Process, descriptor: int, mark: int, times: int) -> None:
+        """Add expirations to a timerfd, which may have moved. Raises OSError if it is closed."""
+        if _add_ticks(owner, descriptor, mark, times):
+            return
+        for process in self._processes():
+            with suppress(OSError):
+                for number, target in process.descriptors().items():
+                    if target == _TIMERFD and _add_ticks(process, number, mark, times):
+                        return
+        raise FileNotFoundError("the timer is closed")
+
+
+def _arm(timer: _Timer, address: int, clock: int | None, unit_ns: int = 1) -> None:
+    """Read a setting, whose value is a point in time on ``clock`` or else a duration."""
+    process = timer.process
+    timer.interval_ns = process.read_time(address, unit_ns)
+    if value_ns := process.read_time(address + 16, unit_ns):
+        if clock is not None:
+            value_ns -= process.reading(clock, is_wall=clock in WALL_CLOCKS)
+        timer.due_ns = process.after(value_ns)
+
+
+def _mark_of(fdinfo: bytes) -> int:
+    interval = fdinfo.partition(b"it_interval: (")[2].partition(b")")[0].split(b",")
+    return int(interval[0]) * SECOND + int(interval[1]) if len(interval) == 2 else 0
+
+
+def _add_ticks(process: Process, descriptor: int, mark: int, times: int) -> bool:
+    try:
+        borrowed = process.borrow(descriptor)
+    except OSError:
+        return False
+    try:
+        text = read_file(f"/proc/self/fdinfo/{borrowed}")
+        if is_found := _mark_of(text) == mark:
+            fcntl.ioctl(borrowed, _SET_TICKS, struct.pack("<Q", int(field(text, b"ticks")) + times))
+    finally:
+        os.close(borrowed)
+    return is_found
+
+
+def _notify(key: _Key, description: bytes, times: int) -> None:
+    """Send the signal of a POSIX timer, as /proc/PID/timers describes it."""
+    number, value = field(description, b"signal").split(b"/")
+    kind, _, target = field(description, b"notify").partition(b"/")
+    if kind == b"none":
+        return
+    info = struct.pack("<iii4xiiQ96x", int(number), 0, _SI_TIMER, key[1], times - 1, int(value, 16))
+    is_thread = target.startswith(b"tid")
+    call = (_QUEUE_THREAD_SIGNAL, key[0], int(target[4:])) if is_thread else (_QUEUE_SIGNAL, key[0])
+    ptrace.checked(ptrace.libc.syscall(*call, int(number), info))

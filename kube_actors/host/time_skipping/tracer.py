@@ -1,0 +1,263 @@
+"""The tracer, a process of its own: it moves the shared clock whenever every traced thread waits.
+
+It is a child of the process that it traces, and takes that one's requests from a socket.
+"""
+
+import ctypes
+import fcntl
+import gc
+import json
+import os
+import resource
+import signal
+import socket
+import time
+from collections import Counter
+from contextlib import suppress
+from typing import Any, Final
+
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.processes import NEVER, SECOND, SharedClock
+from kube_actors.host.time_skipping.threads import Thread
+from kube_actors.host.time_skipping.tree import Tree
+from kube_actors.host.time_skipping.vdso import can_shift_now
+from kube_actors.host.time_skipping.waits import WORKS
+
+_PAUSE_MIN_NS, _PAUSE_MAX_NS = 120_000, 2_000_000
+"""While threads work, the pause between looks is a third of the time that they have worked.
+
+Looking more often slows them down where two processors share a core.
+"""
+_READ_ALL_NS: Final = 8_000_000
+"""While threads work, all are read this often. A wait may end that much later than it should."""
+_RELAXATION: Final = 5
+"""On request, the pauses and the period of reading are this many times as long."""
+_SLACK_SHARE, _SLACK_MAX_NS = 0.25, 50_000_000
+"""How much later a wait may end, so that one jump serves several."""
+_ORPHANS_NS: Final = 3 * SECOND
+"""The time in which helpers may clean up after the root has been killed."""
+_WAKERS: Final = (signal.SIGCHLD, signal.SIGIO)
+_SET_TIMER_SLACK: Final = 29
+_ASKED: Final = "asked"
+
+
+class Tracer:
+    """The loop that reads the threads, jumps, and ends the waits that are due."""
+
+    def __init__(self, root: int, channel: socket.socket) -> None:
+        self._channel, self._clock = channel, SharedClock()
+        self._tree = Tree(root, self._clock)
+        self._jumps = self._stride_ns = 0
+        self._holds: Counter[str] = Counter()
+        self._held_ns: Counter[str] = Counter()
+        self._working: list[Thread] = []
+        self._read_ns, self._due_ns, self._relaxation = 0, NEVER, 1
+        self._is_over = self._is_root_waiting = False
+
+    def run(self) -> None:
+        """Serve the root until it says stop, or ends."""
+        self._await_quiet_root()
+        self._tree.root.shift_clocks()
+        self._channel.send(b'""')
+        moved_ns = before_ns = time.monotonic_ns()
+        waker: int | None = signal.SIGIO
+        while not self._is_over:
+            if waker == signal.SIGIO:
+                self._serve()
+            has_resumed = waker is not None and self._tree.handle_events()
+            hold = WORKS if self._still_works(has_resumed=has_resumed) else self._round()
+            now_ns = time.monotonic_ns()
+            self._held_ns[hold] += now_ns - before_ns
+            before_ns, moved_ns = now_ns, moved_ns if hold else now_ns
+            pause_ns = max((now_ns - moved_ns) // 3, _PAUSE_MIN_NS * self._relaxation)
+            pause_ns = min(pause_ns, _PAUSE_MAX_NS * self._relaxation)
+            woken = signal.sigtimedwait(_WAKERS, pause_ns / SECOND)
+            waker = woken.si_signo if woken else None
+
+    def finish(self) -> None:
+        """End the descendants, and give the root the machine's clock again."""
+        tree, end_ns = self._tree, time.monotonic_ns() + _ORPHANS_NS
+        while not self._is_root_waiting and tree.processes and time.monotonic_ns() < end_ns:
+            tree.handle_events()
+            signal.sigtimedwait(_WAKERS, 0.01)
+        tree.kill_descendants()
+        if tree.root.pid in tree.processes and self._await_quiet_root():
+            tree.root.clocks.remove()
+        tree.handle_events()
+
+    def _await_quiet_root(self) -> bool:
+        """Wait a moment for all threads of the root to sleep, so that its vDSO can be changed."""
+        for _ in range(200):
+            self._tree.handle_events()
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if can_shift_now(self._tree.root.pid):
+                    return True
+            time.sleep(0.0005)
+        return False
+
+    def _still_works(self, *, has_resumed: bool) -> bool:
+        """Check cheaply that reading all threads would be in vain, unless that is due."""
+        periods = 1 if self._clock.now() >= self._due_ns else self._relaxation
+        if time.monotonic_ns() >= self._read_ns + periods * _READ_ALL_NS:
+            return False
+        while self._working and not has_resumed:
+            if self._working[-1].read().hold == WORKS:
+                return True
+            self._working.pop()
+        return has_resumed
+
+    def _round(self) -> str:
+        """Jump if all wait, and end the waits that are due. Return what held the clock, or ""."""
+        hold = self._read_threads()
+        timed = [thread for thread in self._tree.all_threads if thread.wait.due_ns != NEVER]
+        if self._relaxation > 1:
+            late = (thread.wait.due_ns for thread in timed if thread.oversleeps)
+            self._due_ns = min(late, default=NEVER)
+        if self._fire(timed):
+            return WORKS
+        hold = hold or self._other_hold() or self._jump(timed)
+        if not hold:
+            self._due_ns = 0  # After a jump, every wait would end too late.
+            self._fire(timed)
+        return hold
+
+    def _read_threads(self) -> str:
+        """Read the threads of each process that has run, and return what holds the clock."""
+        self._read_ns, self._working, reason = time.monotonic_ns(), [], ""
+        for pid, process in self._tree.processes.items():
+            try:
+                cpu_ns = time.clock_gettime_ns(process.cpu_clock)
+            except OSError:
+                return WORKS
+            if cpu_ns == process.cpu_ns:
+                continue
+            process.cpu_ns, process.has_run = cpu_ns, True
+            for thread in self._tree.threads[pid].values():
+                if hold := thread.read().hold:
+                    process.cpu_ns = -1
+                    if hold == WORKS:
+                        self._working.append(thread)
+                    else:
+                        reason = hold
+        return reason or (WORKS if self._working else "")
+
+    def _other_hold(self) -> str:
+        tree = self._tree
+        if self._holds:
+            return max(self._holds) or _ASKED
+        if any(t.is_paused for t in tree.threads.get(tree.root.pid, {}).values()):
+            return _ASKED
+        return tree.descriptors.hold(tree.processes.values(), self._clock.now())
+
+    def _all_still_sleep(self) -> bool:
+        """Threads are read one by one. If one woke another meanwhile, it has used CPU time."""
+        tree = self._tree
+        try:
+            for thread in tree.all_threads:
+                if not thread.still_sleeps():
+                    self._working = [thread]
+                    return False
+            for process in tree.processes.values():
+                if time.clock_gettime_ns(process.cpu_clock) != process.cpu_ns:
+                    return False
+        except OSError:
+            return False
+        return not tree.handle_events() and not self._serve()
+
+    def _jump(self, timed: list[Thread]) -> str:
+        tree, waits = self._tree, [thread.wait for thread in timed]
+        exact_ns = min(tree.timers.next_due_ns(), tree.descriptors.due_ns)
+        limits = (w.due_ns + min(int(w.length_ns * _SLACK_SHARE), _SLACK_MAX_NS) for w in waits)
+        if (limit_ns := min(exact_ns, min(limits, default=NEVER))) == NEVER:
+            return _ASKED  # Only something from outside can wake a thread.
+        if not self._all_still_sleep():
+            return WORKS
+        reached = [due for due in (exact_ns, *(wait.due_ns for wait in waits)) if due <= limit_ns]
+        now_ns = self._clock.now()
+        if (step_ns := max(*reached, min(now_ns + self._stride_ns, exact_ns)) - now_ns) > 0:
+            self._clock.skipped_ns += step_ns
+            self._jumps += 1
+            tree.file_times.jumped(self._clock.skipped_ns)
+            for process in tree.processes.values():
+                try:
+                    process.clocks.skip_to(self._clock.skipped_ns)
+                except OSError:
+                    continue
+        return ""
+
+    def _fire(self, timed: list[Thread]) -> bool:
+        now_ns = self._clock.now()
+        due = [thread for thread in timed if thread.wait.due_ns <= now_ns]
+        for thread in due:
+            with suppress(OSError):
+                thread.expire()
+        self._working += due
+        return self._tree.timers.fire(now_ns) or bool(due)
+
+    def _serve(self) -> bool:
+        """Carry out the root's requests, and return whether there was one."""
+        had_any = False
+        while not self._is_over:
+            try:
+                message = self._channel.recv(4096, socket.MSG_DONTWAIT)
+            except BlockingIOError:
+                return had_any
+            except OSError:
+                message = b""
+            had_any = True
+            self._carry_out(*json.loads(message or b'["gone"]'))
+        return True
+
+    def _carry_out(self, request: str, *arguments: Any) -> None:
+        tree = self._tree
+        if request == "hold":
+            self._holds += Counter({arguments[0]: arguments[1]})
+        elif request == "stride":
+            self._stride_ns = int(arguments[0] * SECOND)
+        elif request == "relax":
+            self._relaxation = _RELAXATION
+        elif request == "links":
+            now_ns = self._clock.now()
+            tree.descriptors.links_changed(tree.processes.values(), now_ns, is_cut=arguments[0])
+        elif request == "adjust":
+            with suppress(OSError):
+                self._adjust(*arguments)
+        elif request == "status":
+            held = {
+                reason: held_ns / SECOND
+                for reason, held_ns in self._held_ns.most_common(20)
+                if reason not in ("", WORKS, _ASKED)
+            }
+            status = (self._clock.skipped_ns / SECOND, self._jumps, held)
+            self._channel.send(json.dumps(status).encode())
+        else:
+            self._is_over, self._is_root_waiting = True, request == "stop"
+
+    def _adjust(self, pid: int, offset_s: float, rate: float) -> None:
+        process = self._tree.processes.get(pid)
+        if process and process.is_shifted:
+            factor = process.adjust(offset_s, rate)
+            self._tree.timers.rescale(process, factor)
+            for thread in self._tree.threads[pid].values():
+                thread.rescale(factor)
+
+
+def main(descriptor: int) -> None:
+    """Trace the parent, once it says so on the socket ``descriptor``. A failure is sent back."""
+    channel = socket.socket(fileno=descriptor)
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # If it were ignored, no stop would be signalled.
+    signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
+    if not channel.recv(16):
+        return
+    fcntl.fcntl(descriptor, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(descriptor, fcntl.F_SETFL, os.O_ASYNC)
+    gc.freeze()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    ptrace.libc.prctl(_SET_TIMER_SLACK, ctypes.c_long(1000))
+    try:
+        tracer = Tracer(os.getppid(), channel)
+    except OSError as error:
+        channel.send(json.dumps(f"this machine does not allow ptrace ({error.strerror})").encode())
+        return
+    tracer.run()
+    tracer.finish()

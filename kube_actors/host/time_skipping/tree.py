@@ -1,0 +1,169 @@
+"""The traced processes: one process and all that it starts, followed through ptrace's events."""
+
+import os
+import signal
+from contextlib import suppress
+
+from kube_actors.host.time_skipping import ptrace, readings, seccomp
+from kube_actors.host.time_skipping.descriptors import Descriptors
+from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT, FileTimes
+from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
+from kube_actors.host.time_skipping.threads import Thread
+from kube_actors.host.time_skipping.timers import Timers
+
+_KCMP, _KCMP_VM = 312, 1
+_WITHOUT_WAITING = ptrace.ALL_CHILDREN | os.WNOHANG
+
+
+class Tree:
+    """Attaches to ``root``, which is never killed. Its descendants end when the tracer does.
+
+    Attributes:
+        processes: By their IDs. The root leaves it when it ends.
+        threads: The threads of each process, by their IDs.
+        all_threads: A view of the threads of all processes.
+    """
+
+    def __init__(self, root: int, clock: SharedClock) -> None:
+        self.root, self._clock = Process(root, clock), clock
+        self.processes = {root: self.root}
+        self.threads: dict[int, dict[int, Thread]] = {root: {}}
+        self._by_number: dict[int, Thread] = {}
+        self.all_threads, self._traced = self._by_number.values(), {root}
+        self._foreign = frozenset(self.root.descriptors().values())
+        self.timers, self.file_times = Timers(self.processes.values), FileTimes()
+        self.descriptors = Descriptors(root, self._foreign, self._traced)
+        while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
+            for number in unknown:
+                self._seize(number)
+
+    def _traced_threads(self) -> set[int]:
+        return self._by_number.keys() | self._traced - {self.root.pid}
+
+    def _seize(self, number: int) -> None:
+        try:
+            ptrace.request(ptrace.SEIZE, number, ptrace.FOLLOW)
+            self._add_thread(self.root, number)
+        except OSError:  # It has ended, is the kernel's own, or was born traced.
+            if number == self.root.pid:
+                raise
+            self._traced.add(number)
+
+    def handle_events(self) -> bool:
+        """Handle every stop and exit that is pending, and return whether there was one."""
+        had_any = False
+        try:
+            while (found := os.waitpid(-1, _WITHOUT_WAITING))[0]:
+                self._handle(*found)
+                had_any = True
+        except ChildProcessError:
+            pass
+        return had_any
+
+    def kill_descendants(self) -> None:
+        """End every process but the root, and wait for that."""
+        while others := self.processes.keys() - {self.root.pid}:
+            for pid in others:
+                with suppress(OSError):
+                    os.kill(pid, signal.SIGKILL)
+            self._handle(*os.waitpid(-1, ptrace.ALL_CHILDREN))
+
+    def _handle(self, number: int, status: int) -> None:
+        if not os.WIFSTOPPED(status):
+            self._remove(number)
+            return
+        event, signalled = status >> 16, os.WSTOPSIG(status)
+        is_paused = event == ptrace.STOP_EVENT and signalled != signal.SIGTRAP
+        request = ptrace.LISTEN if is_paused else ptrace.CONT
+        is_delivery = not event and signalled != ptrace.SYSCALL_STOP
+        try:
+            thread = self._by_number.get(number) or self._adopt(number)
+            thread.is_paused, thread.process.cpu_ns = is_paused, -1
+            if is_delivery or event == ptrace.STOP_EVENT:
+                thread.stopped(signalled, is_delivery=is_delivery)
+            else:
+                request = self._stopped_in_call(thread, event)
+        except ptrace.ThreadEnded:
+            self._remove(number)
+            return
+        except (OSError, ValueError):
+            pass  # It has been killed, or holds the clock because it cannot be inspected.
+        ptrace.resume(request, number, signalled if is_delivery else 0)
+
+    def _stopped_in_call(self, thread: Thread, event: int) -> int:
+        process = thread.process
+        if event == ptrace.SECCOMP_EVENT:
+            return self._answer(thread, ptrace.Registers(thread.number))
+        thread.woke()
+        if not event:
+            self.file_times.correct(process, ptrace.Registers(thread.number))
+        elif event == ptrace.EXEC_EVENT:
+            self._drop_threads(process)
+            self.timers.forget(process, keep_alarm=True)
+            self._add_thread(process, process.pid)
+            process.shift_clocks()
+        elif (child := ptrace.event_message(thread.number)) not in self._by_number:
+            # The clock must not jump between a birth and the child's first stop.
+            self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
+        return ptrace.CONT
+
+    def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
+        """Handle a call that the filter reported, and return the request that lets it go on."""
+        call, process = registers.words[ptrace.ORIG_RAX], thread.process
+        if call in seccomp.POLLS:
+            thread.enters_poll(registers.arguments)
+            return ptrace.CONT
+        thread.woke()
+        if not process.is_shifted:
+            return ptrace.CONT
+        if call in STATS:
+            return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
+        if call == seccomp.CONNECT:
+            process.has_connected = True
+        elif call == UTIMENSAT:
+            self.file_times.note_named(process, registers)
+        elif call in readings.READS:
+            readings.read_clock(process, registers)
+        else:
+            self.timers.answer(process, registers)
+        return ptrace.CONT
+
+    def _adopt(self, number: int) -> Thread:
+        status = read_file(f"/proc/{number}/status")
+        if (pid := int(field(status, b"Tgid"))) != number:
+            if pid not in self.processes:
+                raise ProcessLookupError("its process has ended")
+            return self._add_thread(self.processes[pid], number)
+        ptrace.request(ptrace.SETOPTIONS, pid, ptrace.FOLLOW | ptrace.KILL_ON_EXIT)
+        process = self.processes[pid] = Process(pid, self._clock)
+        self.threads[pid] = {}
+        self._traced.add(pid)
+        thread = self._add_thread(process, pid)
+        parent = int(field(status, b"PPid"))
+        process.shift_clocks(self.processes.get(parent))
+        process.shares_memory = ptrace.libc.syscall(_KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
+        if parent == self.root.pid:
+            seccomp.install_filter(pid, process.clocks)
+        return thread
+
+    def _add_thread(self, process: Process, number: int) -> Thread:
+        thread = Thread(process, number, self._foreign)
+        self._by_number[number] = self.threads[process.pid][number] = thread
+        with suppress(OSError):
+            thread.open()
+        return thread
+
+    def _drop_threads(self, process: Process) -> None:
+        for number in list(self.threads[process.pid]):
+            self._by_number.pop(number).close()
+        self.threads[process.pid].clear()
+
+    def _remove(self, number: int) -> None:
+        if process := self.processes.pop(number, None):
+            self._drop_threads(process)
+            del self.threads[number]
+            self.timers.forget(process)
+            self.descriptors.forget(process)
+            process.close()
+        elif thread := self._by_number.pop(number, None):
+            self.threads[thread.process.pid].pop(number).close()

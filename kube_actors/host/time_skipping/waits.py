@@ -1,0 +1,171 @@
+"""Decodes a sleeping thread's system call into its deadline and the result of its timeout.
+
+The shared clock is never behind the machine's, so the timeout that a program gave the kernel is an
+upper bound. No argument has to be changed: the tracer only ends waits early.
+"""
+
+import ctypes
+import errno
+import os
+import socket
+import stat
+from collections.abc import Callable, Collection
+from typing import Final, NamedTuple
+
+from kube_actors.host.time_skipping.processes import NEVER, SECOND, Process
+from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
+
+Arguments = tuple[int, ...]
+WORKS: Final = "works"
+"""The ``hold`` of a thread that runs, or waits for a disk or a lock of the kernel."""
+RESTART: Final = 219
+"""``restart_syscall``: the kernel goes on with a wait that a stop has interrupted."""
+_REALTIME, _MONOTONIC = 0, 1
+_CONNECT: Final = 42
+_READS: Final = (0, 19, 43, 45, 47, 288, 299, 327)
+"""read, readv, accept, recvfrom, recvmsg, accept4, recvmmsg and preadv2."""
+_WRITES: Final = (1, 20, 40, _CONNECT, 44, 46, 307, 328)
+"""write, writev, sendfile, connect, sendto, sendmsg, sendmmsg and pwritev2."""
+_UNTIMED: Final = (2, 34, 61, 65, 69, 70, 72, 73, 130, 247, 257, 275, 276, 437)
+"""Opening a FIFO, pause, wait, System V IPC, file locks, sigsuspend, splice and tee."""
+_NAMES: Final = {208: "io_getevents", 333: "io_pgetevents", 426: "io_uring_enter"}
+
+
+class Wait(NamedTuple):
+    """A wait of one thread.
+
+    Attributes:
+        due_ns: When it times out.
+        length_ns: How long it is in all.
+        result: What the call then returns; None if it restarts with the time in ``left_at``.
+        is_absolute: Whether the program named a point in time, and not a duration.
+        left_at: The address at which the kernel reports the time that is left, or 0.
+        unit_ns: The unit of that time's fraction.
+        hold: If not empty, why the clock must not jump during it.
+    """
+
+    due_ns: int = NEVER
+    length_ns: int = 0
+    result: int | None = 0
+    is_absolute: bool = False
+    left_at: int = 0
+    unit_ns: int = 1
+    hold: str = ""
+
+
+ENDLESS: Final = Wait()
+WORKING: Final = Wait(hold=WORKS)
+
+
+def _milliseconds(process: Process, value: int) -> Wait:
+    length_ns = ctypes.c_int(value).value * 10**6
+    return Wait(process.after(length_ns), length_ns) if length_ns >= 0 else ENDLESS
+
+
+def _duration(process: Process, address: int, result: int = 0, left_at: int = 0) -> Wait:
+    if not address:
+        return ENDLESS
+    length_ns = process.read_time(address)
+    return Wait(process.after(length_ns), length_ns, result, left_at=left_at)
+
+
+def _point(process: Process, address: int, clock: int, result: int = -errno.ETIMEDOUT) -> Wait:
+    if not address or clock not in ELAPSED_CLOCKS:  # CPU time passes only while a thread works.
+        return ENDLESS
+    length_ns = process.read_time(address) - process.reading(clock, is_wall=clock in WALL_CLOCKS)
+    return Wait(process.after(length_ns), length_ns, result, is_absolute=True)
+
+
+def _selection(process: Process, address: int, unit_ns: int = 1) -> Wait:
+    """The kernel has to clear the descriptor sets, so these restart with no time left."""
+    if not address:
+        return ENDLESS
+    seconds, fraction = memoryview(process.clocks.read(address, 16)).cast("q")
+    length_ns = seconds * SECOND + fraction * unit_ns  # select accepts a fraction above a second.
+    return Wait(process.after(length_ns), length_ns, None, left_at=address, unit_ns=unit_ns)
+
+
+def _clock_nanosleep(process: Process, arguments: Arguments) -> Wait:
+    clock = ctypes.c_int(arguments[0]).value
+    if arguments[1] & 1 or clock not in ELAPSED_CLOCKS:
+        return _point(process, arguments[2], clock, 0)
+    return _duration(process, arguments[2], left_at=arguments[3])
+
+
+def _futex(process: Process, arguments: Arguments) -> Wait:
+    operation, is_wall = arguments[1] & 0x7F, arguments[1] & 256
+    if operation == 0:  # FUTEX_WAIT
+        return _duration(process, arguments[3], -errno.ETIMEDOUT)
+    if operation in (6, 9, 11, 13):  # LOCK_PI, WAIT_BITSET, WAIT_REQUEUE_PI and LOCK_PI2
+        return _point(process, arguments[3], _REALTIME if is_wall or operation == 6 else _MONOTONIC)
+    return WORKING
+
+
+_TIMED: Final[dict[int, Callable[[Process, Arguments], Wait]]] = {
+    7: lambda p, a: _milliseconds(p, a[2]),  # poll
+    23: lambda p, a: _selection(p, a[4], 1000),  # select
+    35: lambda p, a: _duration(p, a[0], left_at=a[1]),  # nanosleep
+    128: lambda p, a: _duration(p, a[2], -errno.EAGAIN),  # rt_sigtimedwait
+    202: _futex,
+    220: lambda p, a: _duration(p, a[3], -errno.EAGAIN),  # semtimedop
+    230: _clock_nanosleep,
+    232: lambda p, a: _milliseconds(p, a[3]),  # epoll_wait
+    242: lambda p, a: _point(p, a[4], _REALTIME),  # mq_timedsend
+    243: lambda p, a: _point(p, a[4], _REALTIME),  # mq_timedreceive
+    270: lambda p, a: _selection(p, a[4]),  # pselect6
+    271: lambda p, a: _selection(p, a[2]),  # ppoll
+    281: lambda p, a: _milliseconds(p, a[3]),  # epoll_pwait
+    441: lambda p, a: _duration(p, a[3]),  # epoll_pwait2
+    449: lambda p, a: _point(p, a[3], a[4] & 0xFF),  # futex_waitv
+    455: lambda p, a: _point(p, a[4], a[5] & 0xFF),  # futex_wait
+}
+
+
+def _socket_timeout(process: Process, call: int, descriptor: int) -> Wait:
+    option = socket.SO_RCVTIMEO if call in _READS else socket.SO_SNDTIMEO
+    with socket.socket(fileno=process.borrow(descriptor)) as borrowed:
+        seconds, fraction = memoryview(borrowed.getsockopt(socket.SOL_SOCKET, option, 16)).cast("q")
+        is_connecting = call == _CONNECT and borrowed.family != socket.AF_UNIX
+    if not (length_ns := seconds * SECOND + fraction * 1000):
+        return ENDLESS
+    result = -errno.EINPROGRESS if is_connecting else -errno.EAGAIN
+    return Wait(process.after(length_ns), length_ns, result)
+
+
+def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[str]) -> Wait:
+    path = f"/proc/{process.pid}/fd/{descriptor}"
+    target = os.readlink(path)
+    if target in foreign and call in _WRITES:
+        return Wait(hold=f"{process.name} waits for a program outside to read its output")
+    if target.startswith("socket:"):
+        return _socket_timeout(process, call, descriptor)
+    if target.startswith(("pipe:", "anon_inode:")):
+        return ENDLESS
+    mode = os.stat(path).st_mode
+    if stat.S_ISCHR(mode) and (target in foreign or target == "/dev/tty"):
+        return Wait(hold=f"{process.name} waits for the terminal")
+    return ENDLESS if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode) else WORKING
+
+
+def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
+    """Tell from the kernel's function which call a ``RESTART`` of unknown origin continues."""
+    if b"nanosleep" in sleeps_in:
+        return 230 if arguments[0] in ELAPSED_CLOCKS else 35
+    return 7 if b"poll" in sleeps_in else 202 if b"futex" in sleeps_in else RESTART
+
+
+def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
+    """Describe a wait that has just begun. Raises OSError or ValueError if it has ended since.
+
+    ``foreign`` names the pipes, sockets and terminals that lead outside the traced processes.
+    """
+    if call in _TIMED:
+        return _TIMED[call](process, arguments)
+    if call in _READS or call in _WRITES:
+        return _transfer(process, call, arguments[0] & 0xFFFFFFFF, foreign)
+    if call < 0:  # a page fault
+        return WORKING
+    if call in _UNTIMED:
+        return ENDLESS
+    name = _NAMES.get(call, f"system call {call}")
+    return Wait(hold=f"{process.name} waits in {name}, which is not understood")

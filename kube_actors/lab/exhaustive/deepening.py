@@ -1,0 +1,130 @@
+"""Iterative deepening: decides which bounds to search next."""
+
+import math
+from collections.abc import Collection, Iterator
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors.consensus import Node
+from kube_actors.lab.exhaustive.space import Bounds
+
+_COUNTS: Final = ("timeouts", "requests", "crashes", "losses", "duplicates")
+_FAULTS: Final = {
+    "crashes": {"process", "crash", "kill"},
+    "losses": {"network", "loss"},
+    "duplicates": {"network", "duplicate"},
+    "ordered": {"network", "reorder"},
+}
+_FIRST_STATES: Final = 2_000
+_GROWTH: Final = 6
+_FAILOVER_TIMEOUTS: Final = 2
+"""A change of leader takes the candidate's timeout, and with pre-vote also a voter's."""
+
+STALE_READ: Final = Bounds(timeouts=0, requests=2, ordered=True, clients=1)
+"""The smallest bounds that hold a write and a later read at another node."""
+
+
+def excluded_bounds(node: type[Node]) -> set[str]:
+    """Return the fields of ``Bounds`` whose faults a protocol assumes not to happen."""
+    return {name for name, faults in _FAULTS.items() if faults & {*node.excluded_faults}}
+
+
+def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
+    """Return wide bounds for random walks, with the ``fixed`` fields of ``first``."""
+    wide = Bounds(
+        timeouts=20,
+        requests=8,
+        crashes=4,
+        losses=20,
+        duplicates=4,
+        terms=first.terms,
+        functions=first.functions,
+    )
+    return evolve(wide, **{name: getattr(first, name) for name in fixed})
+
+
+def covers(wide: Bounds, narrow: Bounds) -> bool:
+    """Check whether every run within ``narrow`` is also within ``wide``."""
+    return (
+        all(getattr(wide, name) >= getattr(narrow, name) for name in _COUNTS)
+        and (narrow.ordered or not wide.ordered)
+        and (wide.clients or math.inf) >= (narrow.clients or math.inf)
+    )
+
+
+class Deepening:
+    """Widens completed bounds by one step in each direction, and tries the cheapest first.
+
+    Each attempt has a budget of states. One that exceeds it is repeated later with a larger
+    budget, so that a direction in which the states explode does not starve the others.
+
+    A change of leader is never the cheapest, yet most bugs need one. So the first bounds that serve
+    requests get more timeouts out of turn, whenever those have cost no more than all other bounds.
+
+    Args:
+        first: The bounds to begin with.
+        fixed: The fields that stay as they are.
+    """
+
+    def __init__(self, first: Bounds, fixed: Collection[str]) -> None:
+        self._fixed = fixed
+        self._budgets = {first: _FIRST_STATES}
+        self._parent_states = {first: 0}
+        self._abandoned: list[Bounds] = []
+        self._failovers: list[Bounds] = []
+        self._failover_credit = 0
+
+    def next(self) -> tuple[Bounds, int | None] | None:
+        """Return the next bounds, with their budget unless they are the only ones."""
+        unfinished = [*self._budgets, *self._abandoned]
+        minimal = [
+            bounds
+            for bounds in self._budgets
+            if not any(other is not bounds and covers(bounds, other) for other in unfinished)
+        ]
+        if not minimal:
+            return None
+        due = [each for each in minimal if each in self._failovers and self._failover_credit >= 0]
+        bounds = min(due or minimal, key=self._cost)
+        return bounds, self._budgets[bounds] if len(minimal) > 1 else None
+
+    def postpone(self, bounds: Bounds) -> None:
+        """Record that a search exceeded its budget."""
+        self._charge(bounds, self._budgets[bounds])
+        self._budgets[bounds] *= _GROWTH
+
+    def abandon(self, bounds: Bounds) -> None:
+        """Give up some bounds, and all that are wider."""
+        del self._budgets[bounds]
+        self._abandoned.append(bounds)
+
+    def complete(self, bounds: Bounds, states: int, *, served: bool) -> None:
+        """Record a complete search. Until requests are ``served``, only the timeouts grow."""
+        del self._budgets[bounds]
+        self._charge(bounds, states)
+        if served and not self._failovers:
+            extras = range(1, _FAILOVER_TIMEOUTS + 1)
+            self._failovers = [evolve(bounds, timeouts=bounds.timeouts + extra) for extra in extras]
+        if states == self._parent_states[bounds]:
+            return
+        for name, wider in _widenings(bounds):
+            is_allowed = name not in self._fixed and (served or name == "timeouts")
+            if is_allowed and wider not in self._parent_states:
+                self._parent_states[wider] = states
+                self._budgets[wider] = max(_FIRST_STATES, _GROWTH * states)
+
+    def _charge(self, bounds: Bounds, states: int) -> None:
+        self._failover_credit += -states if bounds in self._failovers else states
+
+    def _cost(self, bounds: Bounds) -> int:
+        """Return the budget of states, doubled for each event that the bounds allow."""
+        events = sum(int(getattr(bounds, name)) for name in _COUNTS)
+        return self._budgets[bounds] << events
+
+
+def _widenings(bounds: Bounds) -> Iterator[tuple[str, Bounds]]:
+    for name in _COUNTS:
+        yield name, evolve(bounds, **{name: getattr(bounds, name) + 1})
+    yield "ordered", evolve(bounds, ordered=False)
+    yield "clients", evolve(bounds, clients=None)

@@ -1,0 +1,259 @@
+"""``explore``: searches a protocol or a model, and turns what it finds into traces."""
+
+import sys
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from attrs import Factory, evolve, frozen
+
+from kube_actors.consensus import LabError, Node, describe_error
+from kube_actors.invariants import Violation
+from kube_actors.lab.exhaustive.breadth_first import Limits, Progress
+from kube_actors.lab.exhaustive.deepening import STALE_READ, excluded_bounds, walk_bounds
+from kube_actors.lab.exhaustive.liveness import UndecidedError
+from kube_actors.lab.exhaustive.searcher import Searcher
+from kube_actors.lab.exhaustive.space import Bounds, Space
+from kube_actors.lab.models import Model
+from kube_actors.lab.stepper import ModelMachine, Stepper, Trace, guarded
+from kube_actors.lab.untimed import RaftTimers
+
+DEEPENING_S: Final = 60.0
+_SEARCH_SHARE: Final = 2 / 3
+_CONCLUSIVE_WALKS: Final = 100
+_STALE_READ_STATES: Final = 20_000
+_SAMPLED: Final = "random walks visit only some of the states"
+
+
+@frozen
+class Exploration:
+    """The result of a search.
+
+    Attributes:
+        states: The number of different states found.
+        depth: The number of steps to the farthest of them.
+        incomplete: Why the search gave up; empty if it ended by itself.
+        violation: The violation that ended the search.
+        counterexample: A trace to the violation; from a search, a shortest one within ``bounds``.
+        counterexample_notes: A description of each of its steps.
+        examples: For each sometimes property, a shortest trace to it; None if none was found.
+        bounds: The bounds of a protocol; None for a plain model. After deepening, those of the
+            violation or of the largest complete search, which ``states`` and ``depth`` describe.
+        exact: True if whole states were compared, and False for 64-bit fingerprints.
+        caveats: Behaviour of the protocol that the search did not vary.
+        memory_bytes: By how much the process had grown at the end.
+        completed: The widest bounds that were searched completely, with their numbers of states.
+        walks: The number of random walks.
+        walk_steps: Their steps in all.
+        unanswered: The kinds of request that never got a reply; empty with fixed, explicit bounds.
+        eventually: The names of the eventually properties that were checked.
+    """
+
+    states: int
+    depth: int
+    incomplete: str
+    violation: Violation | None
+    counterexample: Trace | None
+    counterexample_notes: tuple[str, ...]
+    examples: Mapping[str, Trace | None]
+    bounds: Bounds | None
+    exact: bool
+    caveats: tuple[str, ...]
+    memory_bytes: int
+    completed: Mapping[Bounds, int] = Factory(dict)
+    walks: int = 0
+    walk_steps: int = 0
+    unanswered: tuple[str, ...] = ()
+    eventually: tuple[str, ...] = ()
+
+    @property
+    def passed(self) -> bool:
+        """True if the search or the walks ended as planned, and found nothing wrong or missing."""
+        has_failed = self.violation or self.unreachable or self.unanswered
+        return not has_failed and self.incomplete in ("", _SAMPLED)
+
+    @property
+    def complete(self) -> bool:
+        """True if every state within the bounds was visited and none violates an invariant."""
+        return not self.incomplete and self.violation is None
+
+    @property
+    def unreachable(self) -> list[str]:
+        """The declared sometimes properties that a complete search has not reached."""
+        missing = [name for name, example in self.examples.items() if example is None]
+        return [
+            name for name in missing if self.complete and name != Space.request_completes.__name__
+        ]
+
+
+def explore(
+    source: str | type[Node] | type[Model],
+    nodes: int = 3,
+    options: Mapping[str, Any] | None = None,
+    *,
+    bounds: Bounds | None = None,
+    limits: Limits | None = None,
+    symmetry: bool = False,
+    exact: bool = False,
+    mutant: str = "",
+    slow_disks: bool = False,
+    poll: Callable[[Progress], str | None] = lambda progress: None,
+    deepen: bool = False,
+    walks: int | None = None,
+    seed: int = 0,
+) -> Exploration:
+    """Visit every state of a protocol or a model, breadth-first, until the first violation.
+
+    Args:
+        source: A built-in name, ``file.py:Class``, or a subclass of ``Node`` or ``Model``.
+        nodes: The number of nodes.
+        options: Values that replace the class's ``defaults``.
+        bounds: The runs of a protocol to cover. A plain model bounds itself. The default is
+            ``Bounds()``, followed by up to 20,000 states with two requests, for stale reads.
+        limits: When to give up.
+        symmetry: Count states that differ only by a renaming of the nodes as one.
+        exact: Compare whole states instead of fingerprints, which takes more memory.
+        mutant: The name of a mutant of Raft's rules to inject.
+        slow_disks: Finishing a write is a step, and a crash loses unfinished writes.
+        poll: Called now and then. If it returns a reason, the search gives up.
+        deepen: Widen a protocol's bounds for two thirds of ``limits.time_s``, which is then a
+            minute by default, and take random walks for the rest.
+        walks: Take this many random walks instead of searching; with ``deepen``, after it.
+        seed: Decides the walks.
+
+    Raises:
+        LabError: A setting is invalid, the protocol is not deterministic or not symmetric, or a
+            model or a property raised an exception.
+    """
+    start = Stepper(source, nodes, options, mutant=mutant, slow_disks=slow_disks)
+    _validate(start, bounds, symmetry, walks, deepen)
+    limits = limits or Limits()
+    deepen = deepen and start.is_protocol
+    if deepen and limits.time_s is None:
+        limits = evolve(limits, time_s=DEEPENING_S)
+    searcher = Searcher(start, limits, poll, symmetry=symmetry, exact=exact)
+    with guarded(start.machine):
+        try:
+            incomplete = _run(start, lambda: _search(searcher, bounds, deepen, walks, seed))
+        except LabError:
+            searcher.check_shared_state()  # It may be the cause, and is then reported instead.
+            raise
+        searcher.check_shared_state()
+    return _result(searcher, incomplete, deepen, checks_replies=deepen or bounds is None)
+
+
+def _validate(
+    start: Stepper, bounds: Bounds | None, symmetry: bool, walks: int | None, deepen: bool
+) -> None:
+    """Raise LabError for too few walks, or for options that a plain model cannot take."""
+    least = 0 if deepen else 1
+    if walks is not None and walks < least:
+        raise LabError(f"walks must be at least {least}, not {walks}")
+    if isinstance(start.machine, ModelMachine):
+        if bounds is not None:
+            raise LabError(f"{start.subject.name} is a plain model, so it takes no bounds")
+        if symmetry and type(start.machine.model).representative is Model.representative:
+            raise LabError(f"symmetry needs a method representative(state) in {start.subject.name}")
+
+
+def _search(
+    searcher: Searcher, bounds: Bounds | None, deepen: bool, walks: int | None, seed: int
+) -> str:
+    """Run the phases of the chosen strategy; return the reason if the result is incomplete."""
+    machine = searcher.start.machine
+    first = bounds or STALE_READ
+    is_model = isinstance(machine, ModelMachine)
+    fixed = (
+        set() if isinstance(machine, ModelMachine) else excluded_bounds(machine.driver.node_class)
+    )
+    if bounds:
+        fixed |= {"ordered", "clients"}
+    if deepen:
+        searcher.time_share = 1.0 if walks == 0 else _SEARCH_SHARE
+        limit = searcher.deepen(first, fixed)
+        if walks is None:
+            walks = sys.maxsize if searcher.stopped else _CONCLUSIVE_WALKS
+        if not searcher.violation:
+            searcher.walk(walk_bounds(first, fixed), walks, seed)
+        return "" if searcher.served else limit
+    if walks:
+        searcher.walk(None if is_model else bounds or walk_bounds(first, fixed), walks, seed)
+        return _SAMPLED if searcher.walks else searcher.stopped
+    if bounds or is_model:
+        return searcher.search(bounds)
+    reason = searcher.search(Bounds())
+    if not (reason or searcher.violation):
+        progress = searcher.progress
+        searcher.search(evolve(STALE_READ, timeouts=1), _STALE_READ_STATES)
+        if not searcher.violation:
+            searcher.bounds = Bounds()
+            searcher.progress = progress
+    return reason
+
+
+def _run(start: Stepper, search: Callable[[], str]) -> str:
+    """Run a search, and return why it is incomplete, or "" if it is not.
+
+    Ctrl-C, lack of memory and an undecided property are such reasons, so the results so far are
+    kept. Any other exception becomes a LabError.
+    """
+    try:
+        return search()
+    except KeyboardInterrupt:
+        return "it was interrupted"
+    except MemoryError:
+        return "the machine ran out of memory"
+    except UndecidedError as error:
+        return str(error)
+    except LabError:
+        raise
+    except Exception as error:
+        if isinstance(error, TypeError) and "unhashable" in str(error):
+            raise LabError(
+                f"a state of {start.subject.name} is not hashable ({error}); "
+                "use tuples and frozensets"
+            ) from error
+        raise LabError(describe_error(error)) from error
+
+
+def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
+    """Summarize a search. After deepening with no violation, describe the largest complete one.
+
+    Unanswered requests are reported only after a complete search or enough walks.
+    """
+    end = searcher.end
+    bounds = searcher.bounds
+    progress = searcher.progress
+    if deepen and searcher.completed and not (end or incomplete):
+        bounds, progress = max(searcher.completed.items(), key=lambda item: item[1].states)
+    is_conclusive = not end and (not incomplete or searcher.walks >= _CONCLUSIVE_WALKS)
+    return Exploration(
+        states=progress.states,
+        depth=progress.depth,
+        incomplete="" if end else incomplete,
+        violation=searcher.violation,
+        counterexample=end.trace if end else None,
+        counterexample_notes=tuple(moment.note for moment in end.moment.path()[1:]) if end else (),
+        examples=searcher.examples,
+        bounds=bounds,
+        exact=searcher.is_exact,
+        caveats=_caveats(searcher.start),
+        memory_bytes=searcher.progress.memory_bytes,
+        completed={bounds: search.states for bounds, search in searcher.completed.items()},
+        walks=searcher.walks,
+        walk_steps=searcher.walk_steps,
+        unanswered=tuple(searcher.unanswered or ()) if checks_replies and is_conclusive else (),
+        eventually=tuple(searcher.eventually),
+    )
+
+
+def _caveats(start: Stepper) -> tuple[str, ...]:
+    """Describe the inputs that the protocol used but the search did not vary: time and chance."""
+    if isinstance(start.machine, ModelMachine):
+        return ()
+    driver = start.machine.driver
+    caveats = []
+    if driver.read_clock:
+        caveats.append("the protocol reads out.now_s, which stays 0 in a search")
+    if driver.draws.chose and not issubclass(driver.node_class, RaftTimers):
+        caveats.append("the protocol draws from out.random, and only one outcome was tried")
+    return tuple(caveats)

@@ -1,0 +1,274 @@
+"""Runs the searches and walks of one call of ``explore``, and collects what they find."""
+
+import time
+from collections.abc import Callable, Collection, Iterable
+from itertools import chain, islice
+from random import Random
+from typing import Any, Final
+
+from attrs import evolve
+
+from kube_actors.consensus import LabError, Node
+from kube_actors.invariants import Violation
+from kube_actors.lab.exhaustive.breadth_first import BreadthFirst, Limits, Progress, resident_bytes
+from kube_actors.lab.exhaustive.deepening import Deepening, covers
+from kube_actors.lab.exhaustive.liveness import Liveness, Stall
+from kube_actors.lab.exhaustive.space import Bounds, Space
+from kube_actors.lab.exhaustive.symmetry import Symmetry
+from kube_actors.lab.exhaustive.transitions import Transitions
+from kube_actors.lab.exhaustive.visited import Visited
+from kube_actors.lab.exhaustive.walks import successors, walk
+from kube_actors.lab.guards import SharedState
+from kube_actors.lab.models import Model
+from kube_actors.lab.stepper import ModelMachine, Step, Stepper, Trace
+from kube_actors.lab.untimed import check_invariants, freeze
+
+WALK_STEPS: Final = 150
+_WALKS_PER_CACHE: Final = 100
+
+
+class Searcher:
+    """The state that successive searches share: the clock, memoized handlers, and the results.
+
+    Attributes:
+        time_share: The part of the time limit after which the current phase ends.
+        progress: That of the latest search.
+        completed: The progress of each complete search whose bounds no other one covers.
+        unanswered: The kinds of request that have got no reply in any state.
+        served: A complete search has seen a reply to every kind of request.
+        stopped: Why the time limit or the caller ended the current phase.
+        end: The stepper at the end of the counterexample.
+    """
+
+    def __init__(
+        self,
+        start: Stepper,
+        limits: Limits,
+        poll: Callable[[Progress], str | None],
+        *,
+        symmetry: bool,
+        exact: bool,
+    ) -> None:
+        self.start = start
+        self.limits = limits
+        self._caller_poll = poll
+        self._symmetry = symmetry
+        self._exact = exact
+        self._began_s = time.monotonic()
+        self._memory_before = resident_bytes()
+        self._transitions: dict[bool, Transitions] = {}
+        self.time_share = 1.0
+        self.stopped = ""
+        self.progress = Progress(0, 0, 0, 0)
+        self.bounds: Bounds | None = None
+        self.completed: dict[Bounds, Progress] = {}
+        self.examples: dict[str, Trace | None] = {}
+        self.eventually: list[str] = []
+        self.unanswered: list[str] | None = None
+        self.served = False
+        self.is_exact = True
+        self.walks = self.walk_steps = self._earlier_states = 0
+        self.violation: Violation | None = None
+        self.end: Stepper | None = None
+        machine = start.machine
+        self._shared = SharedState(
+            Node if isinstance(machine, ModelMachine) else machine.driver.node_class
+        )
+
+    def search(self, bounds: Bounds | None, budget: int | None = None) -> str:
+        """Search breadth-first; return the reason if a limit or the budget of states ends it."""
+        model = self._model(bounds)
+        key: Callable[[Any], Any] | None = None
+        if self._symmetry:
+            reducer = Symmetry(model) if isinstance(model, Space) else model
+            key = reducer.representative
+        visited = Visited(self._exact, key)
+        search = BreadthFirst(model, visited, self._memory_before)
+        states = min(filter(None, (budget, self.limits.states)), default=None)
+        try:
+            reason = search.run(evolve(self.limits, states=states), self._poll)
+        finally:
+            self.progress = search.progress
+            self._earlier_states += self.progress.states
+            self.is_exact &= visited.is_exact
+            for holds, number in search.examples.items():
+                self._add_example(model, holds, _steps_at(model, search.path(number)))
+        served = self._record_replies(model)
+        if search.violation:
+            steps = _steps_at(model, search.path(search.violation[0]))
+            self._record_violation(model, steps, search.stall)
+        elif bounds and not reason:
+            self.served |= served
+            self.completed = {
+                other: progress
+                for other, progress in self.completed.items()
+                if not covers(bounds, other)
+            }
+            self.completed[bounds] = self.progress
+        return reason
+
+    def deepen(self, first: Bounds, fixed: Collection[str]) -> str:
+        """Search ever wider bounds; return the limit that ended it, if one did."""
+        deepening = Deepening(first, fixed)
+        limit = ""
+        while not (self.violation or self.stopped) and (attempt := deepening.next()):
+            bounds, budget = attempt
+            reason = self.search(bounds, budget)
+            states = self.progress.states
+            if not reason:
+                deepening.complete(bounds, states, served=self.served)
+            elif budget and budget < states <= (self.limits.states or states):
+                deepening.postpone(bounds)
+            else:
+                deepening.abandon(bounds)
+                limit = reason
+        return self.stopped or limit
+
+    def walk(self, bounds: Bounds | None, walks: int, seed: int) -> None:
+        """Take random walks until one has a violation, and shrink that one."""
+        self.time_share = 1.0
+        self.stopped = ""
+        for number in range(walks):
+            if number % _WALKS_PER_CACHE == 0:
+                self._transitions.clear()
+                model = self._model(bounds)
+                liveness = Liveness(model)
+            memory = max(0, resident_bytes() - self._memory_before)
+            if self.violation or self._poll(Progress(self.walk_steps, 0, 0, memory)):
+                return
+            self._walk_once(model, liveness, Random(f"{seed} {number}"))
+            self._record_replies(model)
+
+    def check_shared_state(self) -> None:
+        """Raise LabError if a variable that the handlers have changed decides what they do."""
+        with self._shared.isolated() as problem:
+            caches = self._transitions.values() if problem else ()
+            if not all(transitions.repeat(self._shared.reset) for transitions in caches):
+                raise LabError(problem)
+
+    def _walk_once(self, model: Model, liveness: Liveness, random: Random) -> None:
+        """Take one random walk, checking invariants in each state and liveness in the last one."""
+        self.walks += 1
+        initial = model.initial()
+        steps: list[Any] = []
+        path = islice(walk(model, initial, random), self.limits.depth or WALK_STEPS)
+        for step, state in chain([(None, initial)], path):
+            if step is not None:
+                steps.append(step)
+                self.walk_steps += 1
+            for holds in model.sometimes:
+                if not self.examples[holds.__name__] and holds(state):
+                    self._add_example(model, holds, steps)
+            if check_invariants(model.invariants, state):
+                self.end = self._record_violation(model, steps, None).shrink()
+                self.violation = self.end.violation
+                return
+        if stall := liveness.check(state):
+            self._record_violation(model, steps, stall)
+
+    def _model(self, bounds: Bounds | None) -> Model:
+        """Return the model to search, make ``bounds`` current, and register its properties.
+
+        Searches with and without crashes have separate caches of transitions, since only the former
+        keep the nodes' disks.
+        """
+        machine = self.start.machine
+        self.bounds = bounds
+        if isinstance(machine, ModelMachine):
+            model = machine.model
+        else:
+            assert bounds is not None
+            crashes = bounds.crashes > 0
+            self._transitions.setdefault(crashes, Transitions(machine.driver, keeps_disks=crashes))
+            model = Space(self._transitions[crashes], bounds)
+        for holds in model.sometimes:
+            self.examples.setdefault(holds.__name__, None)
+        self.eventually = [holds.__name__ for holds in model.eventually]
+        return model
+
+    def _poll(self, progress: Progress) -> str | None:
+        total = evolve(progress, states=self._earlier_states + progress.states)
+        self.stopped = self._caller_poll(total) or ""
+        time_s = self.limits.time_s
+        if time_s is not None and time.monotonic() - self._began_s >= time_s * self.time_share:
+            self.stopped = f"the limit of {time_s:g} seconds was reached"
+        return self.stopped
+
+    def _record_replies(self, model: Model) -> bool:
+        """Update ``unanswered``; return True if every kind of request got a reply in ``model``."""
+        if not isinstance(model, Space) or not model.bounds.requests:
+            return True
+        if model.transitions.driver.node_class.on_request is Node.on_request:
+            return True
+        waiting = model.functions if self.unanswered is None else self.unanswered
+        self.unanswered = [function for function in waiting if function not in model.answered]
+        return model.answered.issuperset(model.functions)
+
+    def _add_example(self, model: Model, holds: Any, steps: Iterable[Any]) -> None:
+        if not self.examples[holds.__name__]:
+            self.examples[holds.__name__] = self._replay(model, steps).trace
+
+    def _record_violation(self, model: Model, steps: Iterable[Any], stall: Stall | None) -> Stepper:
+        """Replay a failing path in a stepper, store that as the counterexample, and return it.
+
+        Raises LabError if the replay shows no violation.
+        """
+        path = [*steps, *(stall.steps if stall else ())]
+        # What other paths left outside the nodes must not be the cause of the violation.
+        with self._shared.isolated(from_start=True) as problem:
+            end = self._replay(model, path)
+        stalled = evolve(stall.violation, step=end.moment.depth) if stall else None
+        self.end = end
+        self.violation = end.violation or stalled
+        if self.violation is None:
+            raise LabError(problem) if problem else self._replay_error()
+        return end
+
+    def _replay(self, model: Model, steps: Iterable[Any]) -> Stepper:
+        """Take the steps of a path in a stepper, which runs the handlers and the checkers anew."""
+        stepper = self.start.branch()
+        try:
+            for step in steps:
+                if isinstance(model, Space):
+                    _take_step(stepper, model, *step)
+                else:
+                    stepper.step(stepper.enabled()[step])
+        except (ValueError, LookupError) as error:
+            raise self._replay_error() from error
+        return stepper
+
+    def _replay_error(self) -> LabError:
+        return LabError(
+            f"{self.start.subject.name} is not deterministic: a path that the search found does "
+            "not replay. Does it keep state outside its nodes, or depend on the order of a dict "
+            "or a set?"
+        )
+
+
+def _steps_at(model: Model, positions: Iterable[int]) -> Iterable[Any]:
+    state = model.initial()
+    for position in positions:
+        step, state = list(successors(model, state))[position]
+        yield step
+
+
+def _take_step(stepper: Stepper, space: Space, action: str, number: int) -> None:
+    """Take the stepper's equivalent of a step of the search; ``number`` identifies its input."""
+    node, (kind, *arguments) = space.transitions.inputs.values[number]
+    if kind == "message":
+        source, body = arguments
+        link = [
+            message.body
+            for message in stepper.messages
+            if (message.source, message.target) == (source, node)
+        ]
+        position = [freeze(sent) for sent in link].index(freeze(body)) + 1
+        stepper.step(str(Step(action, (source, node, position))))
+        if action == "duplicate":
+            stepper.deliver(source, node, len(link) + 1)
+    elif kind == "request":
+        request = arguments[0]
+        values = {"read": (), "write": (request.value,), "cas": (request.expected, request.value)}
+        stepper.step(str(Step(request.function, (node, *values[request.function]))))
+    else:
+        stepper.step(str(Step("timeout" if kind == "timer" else kind, (node, *arguments))))

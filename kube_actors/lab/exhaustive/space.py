@@ -1,0 +1,403 @@
+"""Encodes a protocol as a ``Model`` for exhaustive search, with states as tuples of integers.
+
+A state is (context, n nodes, n inboxes), and each integer is an index into a table. The context
+holds what the safety checks have seen (an ``Observer``) and how much of each bound is used. An
+inbox holds the messages in flight to one node.
+"""
+
+import copy
+from collections.abc import Callable, Iterator, Sequence
+from functools import wraps
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from kube_actors.consensus import LabError, Request, Status
+from kube_actors.lab.exhaustive.transitions import Numbering, Transition, Transitions
+from kube_actors.lab.models import Model
+from kube_actors.lab.untimed import Observer, Output, check_invariants, freeze, request_of
+
+CHECKED_MAX: Final = 100_000
+State = tuple[int, ...]
+Label = tuple[str, int]
+"""``deliver``, ``duplicate``, ``drop`` or ``local``, and the index of an input."""
+Move = tuple[int, tuple[tuple[int, int], ...], int]
+"""A node's next state, the slot and the input of each message sent, and the number of an event."""
+
+_BOUND_OF: Final = {"timer": "timeouts", "request": "requests", "restart": "crashes"}
+_UNKNOWN: Final[Move] = (-1, (), 0)
+
+
+@frozen
+class Bounds:
+    """The runs that a search of a protocol covers. The counts are totals over all nodes.
+
+    Attributes:
+        timeouts: How many timers expire.
+        requests: How many requests clients send, each to any node.
+        crashes: How often a node crashes and restarts.
+        losses: How many messages are lost. For safety this adds runs only if links are
+            ``ordered``, because otherwise any message may stay in flight for ever.
+        duplicates: How many messages are delivered once more.
+        terms: The highest term that a node's status may report; None for no bound.
+        ordered: Each link delivers in the order sent, as TCP does.
+        functions: The kinds of request; by default ``read`` and ``write``.
+        clients: How many requests may wait for their outcome at once; None for no bound.
+    """
+
+    timeouts: int = 1
+    requests: int = 1
+    crashes: int = 0
+    losses: int = 0
+    duplicates: int = 0
+    terms: int | None = None
+    ordered: bool = False
+    functions: tuple[str, ...] = ()
+    clients: int | None = None
+
+    def __attrs_post_init__(self) -> None:
+        if self.clients is not None and self.clients < 1:
+            raise LabError(f"clients must be at least 1, not {self.clients}")
+        for name in ("timeouts", "requests", "crashes", "losses", "duplicates", "terms"):
+            if (getattr(self, name) or 0) < 0:
+                raise LabError(f"{name} must be at least 0, not {getattr(self, name)}")
+
+
+@frozen
+class _Event:
+    """The effect of a step on the shared state: the bound it uses and what checkers see."""
+
+    bound: str
+    node: int = 0
+    request: Request | None = None
+    output: Output | None = None
+
+
+class _Context:
+    """The checkers' state and the remaining bounds; ``after`` caches each event's successor."""
+
+    def __init__(self, observer: Observer, remaining: Bounds) -> None:
+        self.observer = observer
+        self.remaining = remaining
+        self.after: dict[int, int] = {}
+        self.requests: list[list[int]] | None = None
+
+
+class _Inbox:
+    """The messages in flight to a node; ``added`` caches the inbox after each further message."""
+
+    def __init__(self, node: int, messages: tuple[int, ...]) -> None:
+        self.node = node
+        self.messages = messages
+        self.added: dict[int, int] = {}
+        self.heads: list[tuple[int, int]] | None = None
+
+
+class Space(Model):
+    """The state space of a protocol within ``Bounds``, as a ``Model`` that can be searched.
+
+    A step's label is an action and the index of its input. A step that only consumes a message or
+    part of a bound is pruned if it makes no new behaviour possible.
+    """
+
+    def __init__(self, transitions: Transitions, bounds: Bounds) -> None:
+        driver = transitions.driver
+        super().__init__(len(driver.ids), {})
+        node_class = driver.node_class
+        self.bounds = bounds
+        if unknown := [name for name in bounds.functions if name not in node_class.functions]:
+            supported = ", ".join(node_class.functions)
+            raise LabError(f"{node_class.__name__} takes only {supported}, not {unknown[0]}")
+        self.functions = bounds.functions or [
+            function for function in ("read", "write") if function in node_class.functions
+        ]
+        self.transitions = transitions
+        self.answered: set[str] = set()
+        self._is_observed = True
+        self.inboxes: Numbering[_Inbox] = Numbering()
+        self._contexts: Numbering[_Context] = Numbering()
+        self._events: Numbering[_Event] = Numbering()
+        self._events.number(None, _Event(""))
+        self._moves: dict[int, dict[int, Move | None]] = {}
+        self._local_cache: dict[tuple[int, bool, bool], list[int]] = {}
+        self._checked: dict[State, bool] = {}
+        self.on_transition: Callable[[int, int], None] = lambda process, input_id: None
+        self.invariants = (self._check_safety,)  # type: ignore[misc]
+        sometimes = [self._on_nodes(holds) for holds in node_class.sometimes]
+        if bounds.requests:
+            sometimes.append(self.request_completes)
+        self.sometimes = sometimes  # type: ignore[misc]
+        self.eventually = [*map(self._on_nodes, node_class.eventually)]  # type: ignore[misc]
+
+    def initial(self) -> State:
+        """Start every node."""
+        ids = self.transitions.driver.ids
+        state = [
+            self._context(Observer(), self.bounds),
+            *ids,
+            *(self.inbox(node, ()) for node in ids),
+        ]
+        for node in ids:
+            move = self._compile(_Event("", node), self.transitions.start(node), True)
+            state = list(self._successor(state, node, move))
+        return tuple(state)
+
+    def steps(self, state: State) -> Iterator[tuple[Any, State]]:
+        """Yield deliveries and the nodes' own steps, and the faults that the bounds still allow."""
+        context = self._contexts.values[state[0]]
+        nodes = self.nodes
+        remaining = context.remaining
+        inboxes = self.inboxes.values
+        all_moves = self._moves
+        for node in range(1, nodes + 1):
+            process = state[node]
+            inbox = inboxes[state[nodes + node]]
+            moves = all_moves.get(process) or all_moves.setdefault(process, {})
+            for input_id, next_inbox in inbox.heads or self._heads(inbox):
+                if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
+                    move = self._move(process, input_id)
+                if move is not None:
+                    successor = list(state)
+                    successor[nodes + node] = next_inbox
+                    yield ("deliver", input_id), self._successor(successor, node, move)
+                    if remaining.duplicates:
+                        successor = self._spend(state, "duplicates")
+                        yield ("duplicate", input_id), self._successor(successor, node, move)
+                if remaining.losses:
+                    successor = self._spend(state, "losses")
+                    successor[nodes + node] = next_inbox
+                    yield ("drop", input_id), tuple(successor)
+            local = self._local_inputs(process, remaining.timeouts > 0, remaining.crashes > 0)
+            if remaining.requests:
+                local = local + self._requests(context)[node]
+            for input_id in local:
+                if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
+                    move = self._move(process, input_id)
+                if move is not None:
+                    yield ("local", input_id), self._successor(list(state), node, move)
+
+    def labels(self, state: State) -> list[Label]:
+        """List the labels of ``steps``, and those of pruned steps, without running a handler."""
+        context = self._contexts.values[state[0]]
+        labels: list[Label] = []
+        remaining = context.remaining
+        counts = {"deliver": 1, "duplicate": remaining.duplicates, "drop": remaining.losses}
+        for node in range(1, self.nodes + 1):
+            for input_id, _ in self._heads(self.inboxes.values[state[self.nodes + node]]):
+                labels += [(action, input_id) for action, count in counts.items() if count]
+            local = self._local_inputs(state[node], remaining.timeouts > 0, remaining.crashes > 0)
+            requests = self._requests(context)[node] if remaining.requests else []
+            labels += [("local", input_id) for input_id in local + requests]
+        return labels
+
+    def apply(self, state: State, label: Label) -> State | None:
+        """Return the state after one of ``labels``, or None if that step is pruned."""
+        action, input_id = label
+        node = self.transitions.inputs.values[input_id][0]
+        bound = {"duplicate": "duplicates", "drop": "losses"}.get(action)
+        successor = self._spend(state, bound) if bound else list(state)
+        slot = self.nodes + node
+        if action in ("deliver", "drop"):
+            successor[slot] = dict(self._heads(self.inboxes.values[state[slot]]))[input_id]
+        if action == "drop":
+            return tuple(successor)
+        moves = self._moves.setdefault(state[node], {})
+        if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
+            move = self._move(state[node], input_id)
+        return None if move is None else self._successor(successor, node, move)
+
+    def without_faults(self) -> "Space":
+        """Return a space with unlimited timeouts, and no faults, requests or safety checks."""
+        space = copy.copy(self)
+        space.bounds = Bounds(timeouts=1, requests=0, ordered=self.bounds.ordered)
+        space._moves = {}
+        space._contexts = Numbering()
+        space._is_observed = False
+        space.on_transition = lambda process, input_id: None
+        space._context(Observer(), space.bounds)
+        return space
+
+    def adopt(self, state: State) -> State:
+        """Convert a state of the space from which ``without_faults`` made this one."""
+        return (0, *state[1:])
+
+    def must_recover(self, state: State) -> bool:
+        """Check that the protocol promises to recover from faults, or that none has happened."""
+        remaining = self._contexts.values[state[0]].remaining
+        bounds = self.bounds
+        has_faults = remaining.crashes < bounds.crashes or remaining.losses < bounds.losses
+        return self.transitions.driver.node_class.recovers or not has_faults
+
+    def inbox(self, node: int, messages: Sequence[int]) -> int:
+        """Return the table index of a node's inbox holding ``messages``, given in send order."""
+        ordered = tuple(sorted(messages, key=self._source if self.bounds.ordered else None))
+        return self.inboxes.number((node, ordered), _Inbox(node, ordered))
+
+    def request_completes(self, state: State) -> bool:
+        """Check whether a client has got a reply."""
+        return any(kind == "ok" for kind, _, _ in self._contexts.values[state[0]].observer.history)
+
+    def _successor(self, state: list[int], node: int, move: Move) -> State:
+        """Apply a node's move to ``state`` in place, and return the result as a tuple."""
+        state[node], sends, event = move
+        for slot, input_id in sends:
+            inbox = self.inboxes.values[state[slot]]
+            if (number := inbox.added.get(input_id)) is None:
+                number = inbox.added[input_id] = self.inbox(inbox.node, (*inbox.messages, input_id))
+            state[slot] = number
+        if event:
+            number = self._contexts.values[state[0]].after.get(event)
+            state[0] = self._observe(state[0], event) if number is None else number
+        return tuple(state)
+
+    def _spend(self, state: State, bound: str) -> list[int]:
+        """Return a copy of a state in which one unit of a bound is used up."""
+        event = self._events.find(bound) or self._events.number(bound, _Event(bound))
+        context_id = self._contexts.values[state[0]].after.get(event)
+        if context_id is None:
+            context_id = self._observe(state[0], event)
+        return [context_id, *state[1:]]
+
+    def _observe(self, context_id: int, event_id: int) -> int:
+        """Compute and cache the context that follows an event."""
+        context = self._contexts.values[context_id]
+        event = self._events.values[event_id]
+        observer, remaining = context.observer, context.remaining
+        if event.bound:
+            remaining = evolve(remaining, **{event.bound: getattr(remaining, event.bound) - 1})
+        if event.output is not None:
+            observer = observer.after(event.node, event.request, event.output)
+            self.answered.update(
+                request.function for kind, request, _ in observer.history if kind == "ok"
+            )
+        context.after[event_id] = next_id = self._context(observer, remaining)
+        return next_id
+
+    def _context(self, observer: Observer, remaining: Bounds) -> int:
+        return self._contexts.number((freeze(observer), remaining), _Context(observer, remaining))
+
+    def _source(self, input_id: int) -> int:
+        _, message_input = self.transitions.inputs.values[input_id]
+        source: int = message_input[1]
+        return source
+
+    def _heads(self, inbox: _Inbox) -> list[tuple[int, int]]:
+        """List the messages that may arrive next, each with the inbox that it leaves behind."""
+        if inbox.heads is None:
+            firsts: dict[int, int] = {}
+            messages = inbox.messages
+            for index, input_id in enumerate(messages):
+                firsts.setdefault(
+                    self._source(input_id) if self.bounds.ordered else input_id, index
+                )
+            inbox.heads = [
+                (messages[index], self.inbox(inbox.node, messages[:index] + messages[index + 1 :]))
+                for index in firsts.values()
+            ]
+        return inbox.heads
+
+    def _local_inputs(self, process_id: int, timers: bool, crashes: bool) -> list[int]:
+        """List the IDs of a node's own inputs: a sync and, if allowed, timeouts and a restart."""
+        if (inputs := self._local_cache.get((process_id, timers, crashes))) is None:
+            process = self.transitions.processes.values[process_id]
+            local: list[tuple[str, ...]] = []
+            if process.writes:
+                local.append(("sync",))
+            if timers:
+                local += [("timer", name) for name in process.timers]
+            if crashes:
+                local.append(("restart",))
+            inputs = [self.transitions.input(process.id, *node_input) for node_input in local]
+            self._local_cache[process_id, timers, crashes] = inputs
+        return inputs
+
+    def _requests(self, context: _Context) -> list[list[int]]:
+        """List the next request's inputs by node. Its value is its ID, so that each is unique."""
+        if context.requests is not None:
+            return context.requests
+        history = context.observer.history
+        invoked = [request for kind, request, _ in history if kind == "invoke"]
+        completed = len(history) - len(invoked)
+        waiting = len(invoked) - completed
+        request_id = len(invoked) + 1
+        requests = []
+        if self.bounds.clients is None or waiting < self.bounds.clients:
+            for function in self.functions:
+                value = None if function == "read" else request_id
+                expected: list[int | None] = [None]
+                if function == "cas":
+                    expected += [request.value for request in invoked if request.value]
+                requests += [Request(request_id, function, value, 0, old) for old in expected]
+        context.requests = [[]]  # Node IDs begin at 1.
+        for node in self.transitions.driver.ids:
+            inputs = [self.transitions.input(node, "request", request) for request in requests]
+            context.requests.append(inputs)
+        return context.requests
+
+    def _move(self, process: int, input_id: int) -> Move | None:
+        """Compute and cache a node's move on an input; None if the step is pruned."""
+        node, node_input = self.transitions.inputs.values[input_id]
+        transition = self.transitions.after(process, input_id)
+        self.on_transition(process, input_id)
+        output = transition.output
+        is_same = transition.process == process
+        request = request_of(node_input)
+        rejects_others = any(
+            not request or rejected != request.id for rejected in output.rejections
+        )
+        is_idle = is_same and not (transition.sends or output.replies or rejects_others)
+        move = None
+        is_needed = not is_idle or (self.bounds.ordered and node_input[0] == "message")
+        if is_needed and (self.bounds.terms is None or output.status.term <= self.bounds.terms):
+            event = _Event(_BOUND_OF.get(node_input[0], ""), node, request)
+            move = self._compile(event, transition, not is_same)
+        self._moves[process][input_id] = move
+        return move
+
+    def _compile(self, event: _Event, transition: Transition, has_changed: bool) -> Move:
+        """Encode a transition as a ``Move``. Its event is 0 if it leaves the context as it is."""
+        inputs = self.transitions.inputs.values
+        output = transition.output
+        sends = tuple((self.nodes + inputs[input_id][0], input_id) for input_id in transition.sends)
+        if not has_changed:  # Its log was checked, and nodes with other logs share the event.
+            output = evolve(output, status=Status())
+        observed = (output.replies, output.rejections, output.error, output.status.log)
+        if not (self._is_observed and (event.bound or any(observed))):
+            return transition.process, sends, 0
+        key = (event, freeze(observed), output.status.compacted)
+        return transition.process, sends, self._events.number(key, evolve(event, output=output))
+
+    def _running(self, state: State) -> list[Any]:
+        processes = self.transitions.processes.values
+        return [
+            node
+            for index in state[1 : self.nodes + 1]
+            if (node := processes[index].node) is not None
+        ]
+
+    def _check_safety(self, state: State) -> str | None:
+        """Describe a state's violation of a built-in check or an invariant; None if it has none.
+
+        Invariants see only the nodes, so the combinations of node states that pass are cached.
+        """
+        if self._contexts.values[state[0]].observer.violation is not None:
+            return "a checker reports a violation"
+        invariants = self.transitions.driver.node_class.invariants
+        if not invariants:
+            return None
+        nodes = state[1 : self.nodes + 1]
+        if nodes in self._checked:
+            return None
+        if len(self._checked) >= CHECKED_MAX:
+            self._checked.clear()
+        if violation := check_invariants(invariants, self._running(state)):
+            return violation.text
+        self._checked[nodes] = True
+        return None
+
+    def _on_nodes(self, holds: Callable[[Sequence[Any]], bool]) -> Callable[[State], bool]:
+        @wraps(holds)
+        def on_nodes(state: State) -> bool:
+            return holds(self._running(state))
+
+        return on_nodes

@@ -1,0 +1,180 @@
+"""Measures a protocol's time scale and kinds of message, so that generated faults fit it."""
+
+from collections import Counter
+from collections.abc import Collection
+from statistics import median
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from kube_actors.consensus import Effects, LabError, Protocol, Request, Status
+from kube_actors.faults import Crash, Entry, Fault, Kill, Partition, RunSetup, Schedule
+from kube_actors.lab.randomized.recorder import check_determinism
+from kube_actors.lab.randomized.setup import Setup
+from kube_actors.lab.randomized.simulator import Simulation, simulate
+from kube_actors.simulation.protocol import Watcher, message_kind
+
+_TIMERLESS_S: Final = 0.1
+_REPLIES: Final = 8
+_FAILOVERS: Final = 3
+_KINDS_MAX: Final = 24
+
+
+@frozen
+class Profile:
+    """The traits of a protocol that a few short runs show.
+
+    Attributes:
+        timeout_s: Its time scale: how long it takes to replace a leader, or else its usual timer.
+        response_s: How long it takes to answer a request over a fast network.
+        messages: The kinds of its messages.
+        acknowledgements: Those that a follower sends to a single node, such as votes.
+        elects: It replaces a leader that is isolated.
+        takes_five: It also works with five nodes.
+        takes_keys: It also works with several keys.
+        takes_four: It also works with four nodes.
+    """
+
+    timeout_s: float
+    response_s: float
+    messages: tuple[str, ...]
+    acknowledgements: tuple[str, ...]
+    elects: bool
+    takes_five: bool
+    takes_keys: bool = False
+    takes_four: bool = False
+
+
+def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> Profile:
+    """Probe a protocol, also with other ``nodes`` and ``keys`` if in ``vary``. Raises LabError."""
+    check_determinism(protocol, 0, Schedule(), evolve(setup, duration_s=0.3, check=False))
+    timer_s = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300).timer_s
+    probe = _Probe(protocol, setup, timer_s, steps_max=3000)
+    timeout_s = max(probe.timer_s, probe.first_reply_s / 2)
+    if probe.failovers_s:
+        timeout_s = max(median(probe.failovers_s), min(probe.timers_s, default=timeout_s))
+    timeout_s = min(max(timeout_s, 0.002), 1000)
+    kinds = tuple(sorted(kind for kind, _ in probe.kinds.most_common(_KINDS_MAX)))
+    response_s = max(map(median, probe.responses_s.values()), default=0.0)
+    light_load = _light_load(max(timeout_s, response_s), timeouts=8)
+    takes_five = "nodes" in vary and _takes_five(protocol, setup, light_load)
+    four_nodes = evolve(light_load, nodes=4, to_leaders=0.5)
+    return Profile(
+        timeout_s,
+        response_s,
+        kinds,
+        acknowledgements=tuple(kind for kind in kinds if kind in probe.responses) or kinds,
+        elects=bool(probe.failovers_s),
+        takes_five=takes_five,
+        takes_four=takes_five and bool(_served_requests(protocol, setup, four_nodes)),
+        takes_keys="keys" in vary and _takes_keys(protocol, setup, light_load),
+    )
+
+
+def _light_load(scale_s: float, timeouts: int) -> RunSetup:
+    """Return settings with a fast network and a light load."""
+    fast_s = min(scale_s / 50, 0.002)
+    return RunSetup(
+        duration_s=min(timeouts * scale_s, 1e6),
+        link_s=fast_s,
+        disk_s=fast_s,
+        think_s=scale_s,
+        timeout_s=3 * scale_s,
+    )
+
+
+def _served_requests(protocol: Protocol, setup: Setup, *faults: Fault) -> list[Request]:
+    """Return the requests that a run completes; none if anything goes wrong in it."""
+    try:
+        outcome = simulate(protocol, 0, Schedule(Entry(0, fault) for fault in faults), setup)
+    except LabError:
+        return []
+    if outcome.violation:
+        return []
+    return [operation.request for operation in outcome.operations if operation.outcome == "ok"]
+
+
+def _takes_five(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
+    """Test that five nodes serve requests, and that the quorum is not fixed at two."""
+    five_nodes = evolve(light_load, nodes=5, to_leaders=0.5)
+    served_by_two = _served_requests(protocol, setup, five_nodes, Kill("node/3,node/4,node/5"))
+    has_fixed_quorum = any(request.function == "write" for request in served_by_two)
+    return not has_fixed_quorum and bool(_served_requests(protocol, setup, five_nodes))
+
+
+def _takes_keys(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
+    """Test that a protocol keeps keys apart; many implement a single register."""
+    served = _served_requests(
+        protocol, setup, evolve(light_load, keys=3, clients=4, think_s=light_load.think_s / 3)
+    )
+    return len(served) >= 3 * _REPLIES and len({request.key for request in served}) == 3
+
+
+class _Probe(Watcher):
+    """One run on a fast network, which isolates each leader once it has served some requests."""
+
+    def __init__(self, protocol: Protocol, setup: Setup, scale_s: float, steps_max: int) -> None:
+        overrides = _light_load(min(max(scale_s, 0.002), 1000), 1000)
+        setup = evolve(setup, check=False, clients=min(setup.clients, 2))
+        self._simulation = Simulation(protocol, 0, setup, overrides)
+        self._steps_max = steps_max
+        self._replies = 0
+        self._isolated = (0, 0.0)
+        self._requests: dict[int, tuple[str, float]] = {}
+        self._watchdogs_s: list[float] = []
+        self.timers_s: list[float] = []
+        self.failovers_s: list[float] = []
+        self.responses_s: dict[str, list[float]] = {}
+        self.first_reply_s = 0.0
+        self.kinds: Counter[str] = Counter()
+        self.responses: set[str] = set()
+        self._simulation.run(Schedule(), self)
+
+    @property
+    def timer_s(self) -> float:
+        """The median length of all timers or, if greater, of those reset before they expired."""
+        return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
+
+    def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
+        """Sample message kinds, timers and response times; end the run once there are enough."""
+        simulation = self._simulation
+        now_s = self._simulation.now_s
+        self.kinds.update(message_kind(message) for target, message in out.sends if target != node)
+        if len(out.sends) == 1 and simulation.hosts[node].status.role != "leader":
+            self.responses.add(message_kind(out.sends[0][1]))
+        for name, after_s in out.timers.items():
+            if isinstance(after_s, int | float) and after_s > 0:
+                self.timers_s.append(after_s)
+                if name in simulation.hosts[node].timers:
+                    self._watchdogs_s.append(after_s)
+        if isinstance(cause, Request):
+            self._requests[cause.id] = (cause.function, now_s)
+        for request_id, _ in out.replies:
+            if isinstance(request_id, int) and request_id in self._requests:
+                function, since_s = self._requests.pop(request_id)
+                self.responses_s.setdefault(function, []).append(now_s - since_s)
+                self.first_reply_s = self.first_reply_s or now_s
+                self._replies += 1
+        is_done = len(self.failovers_s) == _FAILOVERS or self._replies > 10 * _REPLIES
+        if is_done or simulation.steps >= self._steps_max:
+            simulation.end_s = now_s
+
+    def on_status(self, node: int, status: Status) -> None:
+        """Isolate a leader that has served enough requests, and time the election of the next.
+
+        The partition is then healed, and the old leader is crashed.
+        """
+        simulation = self._simulation
+        isolated, since_s = self._isolated
+        if status.role != "leader" or node == isolated:
+            return
+        if isolated:
+            self.failovers_s.append(simulation.now_s - since_s)
+            self._isolated = (0, 0.0)
+            self._replies = 0
+            simulation.active.clear()
+            simulation.update_links()
+            simulation.injector.schedule(Entry(simulation.now_s, Crash(f"node/{isolated}")))
+        elif self._replies >= _REPLIES and node == simulation.leader() and not simulation.active:
+            self._isolated = (node, simulation.now_s)
+            simulation.injector.schedule(Entry(simulation.now_s, Partition(f"node/{node}")))

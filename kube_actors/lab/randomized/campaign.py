@@ -1,0 +1,387 @@
+"""Campaigns: a coverage-guided search up to the first violation, which is then shrunk.
+
+Each round runs some new seeds, and variants of the earlier runs that reached rare abstract states.
+"""
+
+import gc
+import math
+import time
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from random import Random
+from typing import Final
+
+from attrs import Factory, define, evolve, field, frozen
+
+from kube_actors.campaign import (
+    Budget,
+    Corpus,
+    Finding,
+    Round,
+    State,
+    run_rounds,
+)
+from kube_actors.consensus import LabError, Protocol
+from kube_actors.faults import Evidence, Schedule
+from kube_actors.invariants import Violation
+from kube_actors.lab.guards import SharedState
+from kube_actors.lab.randomized.abstraction import FAMILIES
+from kube_actors.lab.randomized.calibration import calibrate
+from kube_actors.lab.randomized.mix import Mix
+from kube_actors.lab.randomized.nemesis import Trial, run_mix
+from kube_actors.lab.randomized.overrides import faults_of, overrides_of, with_overrides
+from kube_actors.lab.randomized.promises import CATCH_UP, LASTING_CUT, REASONS, unpromised
+from kube_actors.lab.randomized.recorder import Replay, check_determinism, replay
+from kube_actors.lab.randomized.setup import Setup
+from kube_actors.lab.randomized.shrinker import SHRINK_S, Shrinker
+from kube_actors.lab.randomized.simulator import ATTEMPTS_PER_NODE, simulate
+from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults, recovery_s
+from kube_actors.lab.randomized.variants import Branch, draw_variant
+from kube_actors.lab.stepper import Trace
+from kube_actors.lab.untimed import Subject
+
+_FIRST_SEEDS: Final = 24
+"""The seeds of the first round, which has no variants."""
+_ROUND_SEEDS: Final = 2
+_OPENING_SHARE: Final = 0.2
+_FEW_STATES: Final = 100
+"""With fewer states there is little to guide variants, so they get less of the work."""
+_VARIANT_WORK: Final = 2.5
+"""The steps that variants take for each step of a seed."""
+_VARIANTS_PER_SEED_MAX: Final = 24
+_BUSY_STEPS: Final = 200
+_EXCUSED_CUTS_MAX: Final = 3
+
+
+@frozen
+class Counterexample:
+    """A violation that ``run_seeds`` found, and what is needed to reproduce it.
+
+    ``schedule`` holds the faults that cause it under ``seed``, shrunk from ``original``. ``replay``
+    is the recording of that run, and ``trace`` its steps for the ``Stepper``. If ``is_variant``,
+    the seed's own faults do not cause it, so only a schedule repeats it.
+    """
+
+    seed: int
+    violation: Violation
+    original: Schedule
+    schedule: Schedule
+    replay: Replay
+    trace: Trace
+    is_variant: bool = False
+
+    def to_finding(self, protocol: str, command: str = "") -> Finding:
+        """Return the finding that a campaign reports; ``command`` replays it."""
+        faults = map(str, self.schedule.entries)
+        return Finding.of(protocol, self.seed, self.violation, command, faults)
+
+
+@define
+class Summary:
+    """The totals of a campaign, which ends at its first ``finding``.
+
+    Attributes:
+        stalled: The seeds in which no request completed after the last fault had ended. Unless the
+            protocol sets ``recovers`` to False, that is a finding instead.
+        unanswered: The kinds of request that were sent often, and got no reply in any seed.
+        cpu_s: The CPU time of the runs, in all processes.
+        variants: The number of runs that branched off an earlier one, besides the ``seeds``.
+        states: The number of abstract states that the runs reached.
+        unchecked: A sentence for each liveness check that the protocol turned out not to promise.
+    """
+
+    seeds: int = 0
+    steps: int = 0
+    completed: int = 0
+    stalled: tuple[int, ...] = ()
+    finding: Counterexample | None = None
+    evidence: Evidence = Factory(Evidence)
+    unanswered: tuple[str, ...] = ()
+    cpu_s: float = field(default=0.0, eq=False)
+    variants: int = 0
+    states: int = 0
+    unchecked: tuple[str, ...] = ()
+
+
+def run_seeds(
+    protocol: Protocol,
+    seeds: Sequence[int],
+    setup: Setup | None = None,
+    *,
+    schedule: Schedule | None = None,
+    faults: Collection[str] = (),
+    jobs: int = 1,
+    on_seed: Callable[[Summary], None] = lambda summary: None,
+    expired: Callable[[], bool] = lambda: False,
+    vary: Collection[str] | None = None,
+    seek_new: bool = True,
+    on_violation: Callable[[int, Violation], None] = lambda seed, violation: None,
+    shrink_s: float = SHRINK_S,
+) -> Summary:
+    """Run seeds in order, and variants of their runs, up to the first violation; shrink that.
+
+    Args:
+        protocol: The protocol to run.
+        seeds: The seeds; the first also runs twice, to check that the protocol is deterministic.
+        setup: The nodes, latencies and workload; each seed draws the latencies, pauses,
+            timeout and share of reads that are left at their defaults.
+        schedule: The faults of every seed, instead of generated ones. Nothing is drawn then.
+        faults: The names or groups of the faults to generate, or ``none``.
+        jobs: The number of processes. It does not change the result.
+        on_seed: Called after each seed, and after a variant that ends the campaign.
+        expired: Asked after each run; True ends the campaign.
+        vary: Which of ``nodes``, ``clients``, ``keys`` and ``duration_s`` each seed draws too. By
+            default all without a ``setup``, and none with one.
+        seek_new: From the 25th seed on, add variants: runs that repeat an earlier one up to a
+            rare state, and go on with other faults. They take up to three quarters of the work.
+        on_violation: Called with the seed and its violation, before shrinking begins.
+        shrink_s: The CPU time for shrinking.
+
+    Raises:
+        LabError: An argument cannot work, or the protocol is not deterministic.
+    """
+    if vary is None:
+        vary = () if setup else SIZES
+    campaign = _Campaign(protocol, setup or Setup(), schedule, faults, vary, seeds)
+    summary = campaign.summary
+    failures: list[tuple[_Task, _Result]] = []
+    results = run_rounds(
+        campaign.run,
+        (Round(tasks, jobs) for tasks in campaign.rounds(seek_new)),
+        Budget(findings=lambda: len(failures), findings_max=1, expired=expired),
+        on_lost=lambda task, reason: LabError(f"seed {task.seed}: {reason}"),
+        # The rest of the round would only wait for the same check to fail.
+        ends_round=lambda result: bool(result.excuse),
+    )
+    with closing(results):
+        for task, result in results:
+            campaign.record(task, result)
+            if result.violation or not task.is_variant:
+                on_seed(summary)
+            if result.violation:
+                failures.append((task, result))
+    for task, result in failures:
+        assert result.violation is not None
+        try:
+            on_violation(task.seed, result.violation)
+            summary.finding = campaign.counterexample(task, result.schedule, shrink_s)
+        except KeyboardInterrupt:  # The caller has the summary from ``on_seed``.
+            summary.finding = campaign.counterexample(task, result.schedule, 0)
+            raise
+    return summary
+
+
+@contextmanager
+def _rare_collections() -> Iterator[None]:
+    """Put off garbage collection: most objects of a run live until its end."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(thresholds[0] and 100_000)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
+
+
+@frozen
+class _Task:
+    """One run: a seed with a mix, or with the campaign's fixed schedule."""
+
+    seed: int
+    mix: Mix | None
+
+    @property
+    def is_variant(self) -> bool:
+        return bool(self.mix and self.mix.variant)
+
+
+@frozen
+class _Result:
+    """The result of one run, from a worker.
+
+    ``sent`` and ``served`` count requests by kind. ``excuse`` names a liveness check that failed,
+    and that the protocol does not promise to pass.
+    """
+
+    schedule: Schedule
+    excuse: str
+    violation: Violation | None
+    steps: int
+    sent: Counter[str]
+    served: Counter[str]
+    is_stalled: bool
+    states: Mapping[State, tuple[int, float]]
+    evidence: Evidence
+    cpu_s: float
+
+
+class _Campaign:
+    def __init__(
+        self,
+        protocol: Protocol,
+        setup: Setup,
+        schedule: Schedule | None,
+        faults: Collection[str],
+        vary: Collection[str],
+        seeds: Sequence[int],
+    ) -> None:
+        if unknown := sorted({*vary} - {*SIZES}):
+            raise LabError(f"cannot vary {unknown[0]!r}; choose from {', '.join(SIZES)}")
+        protocol.validate(setup.nodes)
+        self._protocol = protocol
+        self._setup = setup
+        self._seeds = seeds
+        names = enabled_faults(protocol.node, faults)
+        self._shared = SharedState(protocol.node)
+        self._harmless: set[Hashable] = set()
+        self._profile = calibrate(protocol, setup, vary if schedule is None else ())
+        if schedule is not None and not overrides_of(schedule).recovery_s:
+            schedule = with_overrides(schedule, recovery_s=recovery_s(protocol.node, self._profile))
+        self._schedule = schedule
+        self._sent: Counter[str] = Counter()
+        self._served: set[str] = set()
+        self._swarm = Swarm(protocol.node, self._profile, setup, names, vary)
+        self._random = Random(f"variants/{seeds[0] if seeds else 0}")
+        self._corpus: Corpus[Branch] = Corpus(FAMILIES, self._random)
+        self._variant_steps = 0
+        self._excuses: Counter[str] = Counter()
+        self.summary = Summary()
+
+    def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
+        """Yield rounds until each seed is recorded. They grow, to keep many workers busy."""
+        swarm = self._swarm
+        while (done := self.summary.seeds) < len(self._seeds):
+            is_first = done < _FIRST_SEEDS
+            count = _FIRST_SEEDS - done if is_first else min(max(_ROUND_SEEDS, done // 24), 256)
+            tasks = []
+            for seed in self._seeds[done : done + count]:
+                if has_variants and swarm.names and self._corpus and not is_first:
+                    tasks += [self._variant(seed) for _ in range(self._variants_per_seed())]
+                if self._schedule is None:
+                    tasks.append(self._task(seed, swarm.draw_mix(seed)))
+                else:
+                    tasks.append(_Task(seed, None))
+            yield tasks
+
+    def _variant(self, seed: int) -> _Task:
+        if self._random.random() < _OPENING_SHARE and "partition" in self._swarm.names:
+            return self._task(seed, self._swarm.draw_opening(self._random))
+        branch = self._corpus.choose()
+        return self._task(branch.seed, draw_variant(self._random, branch, self._swarm))
+
+    def _variants_per_seed(self) -> int:
+        summary = self.summary
+        seed_steps = (summary.steps - self._variant_steps) / summary.seeds
+        variant_steps = (self._variant_steps + seed_steps / 2 + 1) / (summary.variants + 1)
+        work = _VARIANT_WORK if summary.states >= _FEW_STATES else 0.5
+        return min(math.ceil(work * seed_steps / variant_steps), _VARIANTS_PER_SEED_MAX)
+
+    def _task(self, seed: int, mix: Mix) -> _Task:
+        """Return a task without the checks that the protocol does not promise to pass."""
+        if self._excuses[CATCH_UP]:
+            mix = evolve(mix, overrides=evolve(mix.overrides, catch_up=False))
+        if self._excuses[LASTING_CUT] >= _EXCUSED_CUTS_MAX:
+            mix = evolve(mix, ends_with_cut=False)
+        return _Task(seed, mix)
+
+    def run(self, task: _Task) -> _Result:
+        """Make one run in a worker and summarize it.
+
+        The first is also checked for determinism, and so is one that changes a further variable
+        outside the nodes.
+        """
+        began_s = time.process_time()
+        node = self._protocol.node
+        seed = task.seed
+        with _rare_collections():
+            trial = self._trial(task)
+        outcome = trial.outcome
+        operations = trial.outcome.operations
+        changed = self._shared.changed()
+        is_first = seed == self._seeds[0] and not task.is_variant
+        if is_first or not self._harmless.issuperset(changed):
+            check_determinism(self._protocol, seed, trial.schedule, self._setup, self._shared)
+            self._harmless.update(changed)
+        served = [operation for operation in operations if operation.outcome == "ok"]
+        healed_s = max((entry.end_s for entry in faults_of(trial.schedule)), default=0.0)
+        last_s = max((operation.invoked_s for operation in served), default=-1.0)
+        undeclared = {"read", "write"} - {*node.functions}
+        functions = (operation.request.function for operation in operations)
+        excuse = ""
+        if task.mix:
+            excuse = unpromised(self._protocol, self._setup, trial, self._swarm.scale_s)
+        return _Result(
+            schedule=trial.schedule,
+            excuse=excuse,
+            violation=None if excuse else outcome.violation,
+            steps=outcome.steps,
+            sent=Counter(function for function in functions if function not in undeclared),
+            served=Counter(operation.request.function for operation in served),
+            is_stalled=bool(operations) and last_s < healed_s <= operations[-1].invoked_s,
+            states=trial.states,
+            evidence=outcome.evidence,
+            cpu_s=time.process_time() - began_s,
+        )
+
+    def record(self, task: _Task, result: _Result) -> None:
+        """Add a run's result to the summary, and its states to the corpus."""
+        summary = self.summary
+        attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
+        summary.evidence.add(result.evidence)
+        summary.seeds += not task.is_variant
+        summary.variants += task.is_variant
+        self._variant_steps += result.steps * task.is_variant
+        summary.steps += result.steps
+        summary.completed += result.served.total()
+        summary.cpu_s += result.cpu_s
+        if result.is_stalled and not (result.violation or result.excuse or task.is_variant):
+            summary.stalled += (task.seed,)
+        if result.excuse:
+            self._excuses[result.excuse] += 1
+            summary.unchecked = tuple(REASONS[excuse] for excuse in self._excuses)
+        if self._excuses[CATCH_UP]:
+            summary.evidence.checked.discard(CATCH_UP)
+        self._sent += result.sent
+        self._served.update(result.served)
+        missing = self._sent.keys() - self._served
+        summary.unanswered = tuple(
+            sorted(kind for kind in missing if self._sent[kind] >= attempts_min)
+        )
+        if task.mix:
+            # A variant repeats the steps up to its state, and then goes on under the same load.
+            duration_s = task.mix.overrides.duration_s or self._setup.duration_s
+            further_steps = result.steps * min(4 * self._swarm.scale_s / duration_s, 1)
+            if not self._profile.elects:  # Without heartbeats, the cheapest runs are the idle ones.
+                further_steps = max(further_steps, _BUSY_STEPS)
+            for state, (steps, time_s) in result.states.items():
+                if time_s == task.mix.start_s:
+                    continue  # The run began there.
+                branch = Branch(task.seed, task.mix, result.schedule, time_s)
+                self._corpus.record(state, branch, steps + further_steps)
+            summary.states = len(self._corpus)
+
+    def counterexample(self, task: _Task, original: Schedule, shrink_s: float) -> Counterexample:
+        """Shrink the faults of a failed run for up to ``shrink_s``, and record the result."""
+        protocol = self._protocol
+        setup = self._setup
+        seed, mix = task.seed, task.mix
+        shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s, self._shared).run(mix)
+        assert outcome.violation is not None
+        details = replay(protocol, seed, shrunk, setup, outcome.violation.time_s)
+        defaults = protocol.node.defaults
+        nodes = len(outcome.statuses)
+        options = {
+            name: value for name, value in protocol.options.items() if value != defaults[name]
+        }
+        subject = Subject(protocol.node, nodes, options, slow_disks=True, recorded=True)
+        trace = Trace(subject, details.steps)
+        return Counterexample(
+            seed, outcome.violation, original, shrunk, details, trace, task.is_variant
+        )
+
+    def _trial(self, task: _Task) -> Trial:
+        protocol, schedule = self._protocol, self._schedule
+        if task.mix:
+            return run_mix(protocol, task.seed, task.mix, self._setup)
+        assert schedule is not None
+        return Trial(schedule, simulate(protocol, task.seed, schedule, self._setup))

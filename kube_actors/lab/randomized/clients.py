@@ -1,0 +1,233 @@
+"""Closed-loop clients: each sends a request, waits for its outcome or a timeout, and pauses."""
+
+from collections.abc import Callable
+from random import Random
+from typing import Final, Protocol, TypeVar
+
+from attrs import evolve
+
+from kube_actors.consensus import LabError, Node, Request, describe_error, locate
+from kube_actors.invariants import Violation
+from kube_actors.lab.randomized.history import (
+    OUTCOMES,
+    Operation,
+    check_history,
+    is_violated,
+    snapshot,
+)
+from kube_actors.lab.randomized.setup import Setup
+from kube_actors.lab.workloads import Mix, workload_of
+
+__all__ = ["Clients", "Operation"]
+
+BACKOFF_S: Final = 0.01
+_PROBES: Final = 20
+_QUIET_S: Final = 0.5
+_Result = TypeVar("_Result")
+
+
+class Service(Protocol):
+    """The part of a simulation that clients use."""
+
+    now_s: float
+    end_s: float
+
+    def after(self, delay_s: float, action: Callable[..., None], *arguments: object) -> None:
+        """Schedule an action."""
+
+    def running(self) -> list[int]:
+        """List the nodes that are not down."""
+
+    def candidates(self) -> list[int]:
+        """List the nodes among which the next request is routed."""
+
+    def leader(self) -> int:
+        """Return the running leader with the highest term, or 0."""
+
+    def request(self, node: int, request: Request) -> None:
+        """Hand a request to a node."""
+
+
+class Clients:
+    """All clients of a run.
+
+    Attributes:
+        operations: ``operations[N - 1]`` is the request with the ID N.
+        functions: The kinds of request that the workload generates.
+    """
+
+    def __init__(self, service: Service, setup: Setup, random: Random, node: type[Node]) -> None:
+        self._service = service
+        self._setup = setup
+        self._random = random
+        workload_class = workload_of(node, setup.workload)
+        mix = Mix(setup.keys, setup.reads, setup.cas if "cas" in node.functions else 0.0)
+        self._workload = _guarded(workload_class, mix)
+        self.functions = tuple(self._workload.functions)
+        self._recovers = node.recovers
+        # The duration of a run follows the protocol's timers, which may be slow.
+        self._settle_s = max(workload_class.settle_s, setup.duration_s)
+        self._final_deadline_s: float | None = None
+        self._final: list[Operation] = []
+        self._distances: dict[int, dict[int, float]] = {}
+        self.operations: list[Operation] = []
+        self.order: list[Operation] = []
+        """Each operation once for its invocation and once more for its outcome."""
+        for client in range(setup.clients):
+            service.after(0, self._invoke, client)
+
+    def answer(self, node: int, request_id: int, outcome: str, result: object) -> None:
+        """Carry a node's reply or rejection to the client."""
+        operation = self.operations[request_id - 1]
+        if not operation.outcome:
+            delay_s = self._latency_s(operation.client, node)
+            self._service.after(delay_s, self._complete, operation, outcome, snapshot(result))
+
+    @property
+    def checked(self) -> str:
+        """The name of what ``check`` checks, for the run's evidence."""
+        name = self._workload.name or type(self._workload).__name__
+        is_partial = not self._final and _guarded(self._workload.final_reads)
+        return f"{name} without final reads" if is_partial else name
+
+    def check(self) -> Violation | None:
+        """Run the workload's checker on the history so far. Raises LabError."""
+        return check_history(self._workload, self.order) or self._missing_final_read()
+
+    def begin_final_reads(self) -> float:
+        """Stop the load and read from every node, if the workload has final reads.
+
+        The reads are repeated until they pass or the time to converge is over, and the run
+        is then ended. Returns the longest time that this can take.
+        """
+        setup, workload = self._setup, self._workload
+        if not (setup.check and self.operations and _guarded(workload.final_reads)):
+            return 0.0
+        wait_s = setup.timeout_s + _QUIET_S
+        self._final_deadline_s = self._service.now_s + self._settle_s
+        self._service.after(wait_s, self._read_all_nodes, _QUIET_S)
+        return self._settle_s + 3 * wait_s
+
+    def _read_all_nodes(self, pause_s: float) -> None:
+        """Send every running node a round of final reads, which supersedes the previous round."""
+        for operation in self._final:
+            operation.final = False
+        self._final = []
+        for request in _guarded(self._workload.final_reads):
+            for node in self._service.running():
+                client = self._setup.clients + len(self._final)
+                operation = self._send(client, node, evolve(request, id=len(self.operations) + 1))
+                operation.final = True
+                self._final.append(operation)
+        self._service.after(self._setup.timeout_s, self._end_round, pause_s)
+
+    def _end_round(self, pause_s: float) -> None:
+        """Retry failed final reads with exponential backoff while time remains, or end the run."""
+        assert self._final_deadline_s is not None
+        remaining_s = self._final_deadline_s - self._service.now_s
+        if remaining_s > 0 and (
+            self._missing_final_read() or is_violated(self._workload, self.order)
+        ):
+            self._service.after(min(pause_s, remaining_s), self._read_all_nodes, 2 * pause_s)
+        else:
+            self._service.end_s = self._service.now_s
+
+    def _missing_final_read(self) -> Violation | None:
+        """Return a violation if a final read timed out, or if all were rejected.
+
+        A protocol that does not promise to recover is exempt.
+        """
+        if not self._recovers:
+            return None
+        if timed_out := [read for read in self._final if read.outcome == "timeout"]:
+            first = timed_out[0]
+            text = f"node/{first.node} neither answers nor rejects a final {first.request}"
+        elif self._final and all(read.outcome == "rejected" for read in self._final):
+            text = "every node rejects the final reads"
+        else:
+            return None
+        when = f"{self._settle_s:g} s after the faults and the load have ended"
+        return Violation("convergence", f"{text}, {when}", self._service.now_s)
+
+    def _invoke(self, client: int) -> None:
+        """Generate and send a client's next request, unless the final reads have begun."""
+        if self._final_deadline_s is not None:
+            return
+        node = self._route(client)
+        if not node:
+            self._service.after(BACKOFF_S, self._invoke, client)
+            return
+        request_id = len(self.operations) + 1
+        generate = self._workload.generate
+        request = _guarded(generate, self._random, request_id, client)
+        if not isinstance(request, Request) or request.id != request_id:
+            raise LabError(
+                f"{locate(generate)} returned {request!r}; it must return a Request with the id "
+                "that it is given"
+            )
+        self._send(client, node, request)
+
+    def _send(self, client: int, node: int, request: Request) -> Operation:
+        service = self._service
+        operation = Operation(request, client, node, service.now_s)
+        self.operations.append(operation)
+        self.order.append(operation)
+        service.after(self._latency_s(client, node), service.request, node, request)
+        service.after(self._setup.timeout_s, self._complete, operation, "timeout", None)
+        return operation
+
+    def _latency_s(self, client: int, node: int) -> float:
+        # The clients of the final reads are where the others are.
+        return self._setup.client_link_s(self._random, client % self._setup.clients, node)
+
+    def _route(self, client: int) -> int:
+        """Choose the node for a client's request, or return 0 if none is available.
+
+        The route ``leader`` falls back to the nearest node while there is no leader.
+        """
+        route = self._setup.route
+        running = self._service.candidates()
+        if not running:
+            return 0
+        if route == "random":
+            return self._random.choice(running)
+        if route == "leader" and (leader := self._service.leader()):
+            return leader
+        if client not in self._distances:
+            self._distances[client] = {
+                node: self._distance(client, node) for node in self._setup.ids
+            }
+        return min(running, key=self._distances[client].__getitem__)
+
+    def _distance(self, client: int, node: int) -> float:
+        random = Random(client)  # Equal draws for all nodes, so that only their location counts.
+        total_s = sum(self._setup.client_link_s(random, client, node) for _ in range(_PROBES))
+        return total_s + 1e-12 * ((node - client - 1) % self._setup.nodes)  # Spreads ties.
+
+    def _complete(self, operation: Operation, outcome: str, result: object) -> None:
+        """Record an operation's outcome, and schedule its client's next request.
+
+        Only the first outcome counts, since the timeout fires even after a reply.
+        """
+        if operation.outcome:
+            return
+        request = operation.request
+        operation.outcome = outcome
+        operation.result = result
+        operation.returned_s = self._service.now_s
+        self.order.append(operation)
+        if operation.final:
+            return
+        _guarded(self._workload.on_outcome, operation.client, request, OUTCOMES[outcome], result)
+        pause_s = self._setup.think_s(self._random)
+        if outcome == "rejected":
+            pause_s = max(pause_s, BACKOFF_S)
+        self._service.after(pause_s, self._invoke, operation.client)
+
+
+def _guarded(function: Callable[..., _Result], *arguments: object) -> _Result:
+    """Call a workload's code, and report its exception with the file and line."""
+    try:
+        return function(*arguments)
+    except Exception as error:
+        raise LabError(describe_error(error)) from error

@@ -1,0 +1,90 @@
+"""Control runs, which tell a liveness bug from a property that a protocol never had.
+
+A chain needs all its links, and a simple Paxos never fills a follower's gaps. Neither is a bug. So
+a violation counts only if the protocol passes the easiest test of the same property.
+"""
+
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors import faults
+from kube_actors.consensus import Protocol
+from kube_actors.faults import Entry, Schedule
+from kube_actors.lab.randomized.nemesis import Trial
+from kube_actors.lab.randomized.overrides import overrides_of
+from kube_actors.lab.randomized.setup import Setup
+from kube_actors.lab.randomized.simulator import Simulation, simulate
+from kube_actors.simulation.protocol import Status, Watcher
+
+CATCH_UP: Final = "catch-up"
+LASTING_CUT: Final = "residual-cut"
+REASONS: Final = {
+    CATCH_UP: "catch-up is not checked, since a replica that misses two commits stays behind; "
+    "set `catches_up` on the class to True to require it, or to False",
+    LASTING_CUT: "progress is not required under lasting cuts with which the protocol cannot "
+    'start, or its leaders depose each other; "residual-cut" in `excluded_faults` leaves them out',
+}
+_SEEDS: Final = range(3)
+_MISSED: Final = 2
+
+
+def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float) -> str:
+    """Return the key of ``REASONS`` that excuses the violation of a generated run, or ""."""
+    violation = trial.outcome.violation
+    if violation is None or violation.invariant not in ("progress", CATCH_UP):
+        return ""
+    overrides = overrides_of(trial.schedule)
+    if violation.invariant == CATCH_UP and protocol.node.catches_up is not True:
+        node = int(violation.object.removeprefix("node/"))
+        brief = evolve(overrides, duration_s=12 * timeout_s, recovery_s=overrides.recovery_s / 4)
+        for fault in (faults.Partition, faults.Kill):
+            runs = (Simulation(protocol, seed, setup, brief) for seed in _SEEDS)
+            if sum(_Absence(run, fault, node).stays_behind() for run in runs) > 1:
+                return CATCH_UP
+    entries = trial.schedule.entries
+    if cuts := [entry.fault for entry in entries if isinstance(entry.fault, faults.ResidualCut)]:
+        # Nodes that cannot hear each other may compete for ever, as in Raft without pre-vote.
+        if trial.last_election_s > (trial.schedule.end_s + violation.time_s) / 2:
+            return LASTING_CUT
+        isolations = [faults.ResidualCut(cut.targets) for cut in cuts]
+        fresh = evolve(overrides, duration_s=3 * timeout_s)
+        for control in (isolations, cuts):
+            schedule = Schedule(Entry(0, fault) for fault in (fresh, *control))
+            if any(simulate(protocol, seed, schedule, setup).violation for seed in _SEEDS):
+                return LASTING_CUT
+    return ""
+
+
+class _Absence(Watcher):
+    """A run in which one follower, if possible ``node``, misses a few commits."""
+
+    def __init__(
+        self, simulation: Simulation, fault: type[faults.TargetedFault], node: int
+    ) -> None:
+        self._simulation = simulation
+        self._fault = fault
+        self._node = node
+        self._entry: Entry | None = None
+        self._next_commit: float = _MISSED
+
+    def stays_behind(self) -> bool:
+        """Run, and return True if some replica does not catch up."""
+        violation = self._simulation.run(Schedule(), self).violation
+        return violation is not None and violation.invariant == CATCH_UP
+
+    def on_status(self, node: int, status: Status) -> None:
+        """Begin the fault after the first commits, and end it after the next."""
+        simulation = self._simulation
+        now_s = simulation.now_s
+        remaining_s = 0.9 * simulation.setup.duration_s - now_s
+        if status.committed < self._next_commit or remaining_s <= 0:
+            return
+        if self._entry is None:
+            absent = self._node if self._node != node else node % len(simulation.hosts) + 1
+            self._entry = Entry(now_s, self._fault(f"node/{absent}"), remaining_s)
+            simulation.injector.schedule(self._entry)
+            self._next_commit = status.committed + _MISSED
+        elif now_s > self._entry.at_s:
+            simulation.injector.shorten(self._entry, now_s - self._entry.at_s + 1e-9)
+            self._next_commit = float("inf")

@@ -1,0 +1,56 @@
+"""The faults that are decided while a run goes on, as entries of a schedule that repeats it."""
+
+import math
+from collections.abc import Collection, Iterable
+from typing import Final
+
+from kube_actors.faults import Entry
+from kube_actors.lab.randomized.simulator import Simulation
+
+_FAULTS_MAX: Final = 400
+
+
+def selector(nodes: Iterable[int]) -> str:
+    """Return the selector of some nodes."""
+    return ",".join(f"node/{node}" for node in sorted(nodes))
+
+
+def time_digits(timeout_s: float) -> int:
+    """Return the number of decimal places in the times of generated faults."""
+    return max(3 - math.floor(math.log10(timeout_s)), 4)
+
+
+class Timeline:
+    """Injects and records faults, which begin at multiples of ``slot_s`` and end by ``end_s``.
+
+    ``entries`` begins with the faults that the run was started with.
+    """
+
+    def __init__(
+        self, simulation: Simulation, entries: Iterable[Entry], timeout_s: float, end_s: float
+    ) -> None:
+        self._simulation = simulation
+        self.end_s = end_s
+        self.digits = time_digits(timeout_s)
+        self.slot_s = 10.0**-self.digits
+        self.entries = list(entries)
+
+    def next_slot(self, lag_s: float = 0.0) -> tuple[float, float]:
+        """Return a round time just ahead, and how long a fault may last from then on."""
+        at_s = round(self._simulation.now_s + self.slot_s + lag_s, self.digits)
+        if len(self.entries) >= _FAULTS_MAX:
+            return at_s, 0.0
+        return at_s, round(self.end_s - at_s, self.digits)
+
+    def add(self, entry: Entry) -> int:
+        """Plan a fault, and return its position."""
+        self.entries.append(entry)
+        self._simulation.injector.schedule(entry)
+        return len(self.entries) - 1
+
+    def end(self, positions: Collection[int], at_s: float) -> None:
+        """End active faults just after a slot, so that no other event has the same time."""
+        for position in sorted(positions):  # In a replay, they end in the order of their starts.
+            entry = self.entries[position]
+            for_s = round(at_s - entry.at_s + 0.5 * self.slot_s, self.digits + 1)
+            self.entries[position] = self._simulation.injector.shorten(entry, for_s)

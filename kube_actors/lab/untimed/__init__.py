@@ -1,0 +1,34 @@
+"""An untimed model of a protocol's nodes, shared by the exhaustive search and the stepper.
+
+A ``Process`` is the immutable state of one node. A ``Driver`` applies one input to it and returns
+the next state, and an ``Observer`` checks the outputs. Any timer that is set may expire, whatever
+its duration. ``Subject`` names the protocol or model with its settings.
+"""
+
+from kube_actors.lab.untimed.logs import check_compacted, first_conflict, show_entry
+from kube_actors.lab.untimed.observer import Observer, check_invariant, check_invariants
+from kube_actors.lab.untimed.process import Driver, Input, Output, Process, request_of
+from kube_actors.lab.untimed.raft import RaftTimers
+from kube_actors.lab.untimed.subject import Subject, find_mutant, with_mutant
+from kube_actors.lab.untimed.values import attributes, freeze, show
+
+__all__ = [
+    "Driver",
+    "Input",
+    "Observer",
+    "Output",
+    "Process",
+    "RaftTimers",
+    "Subject",
+    "attributes",
+    "check_compacted",
+    "check_invariant",
+    "check_invariants",
+    "first_conflict",
+    "freeze",
+    "request_of",
+    "show",
+    "show_entry",
+    "find_mutant",
+    "with_mutant",
+]

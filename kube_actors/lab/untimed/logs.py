@@ -1,0 +1,43 @@
+"""Formats the nodes' logs, and finds the entry at which a report or a page opens them."""
+
+import re
+from collections.abc import Collection
+from typing import Any
+
+from kube_actors.consensus import LabError, Status
+from kube_actors.invariants import Violation
+from kube_actors.lab.untimed.values import show
+
+
+def first_conflict(statuses: Collection[Status], violation: Violation | None) -> int | None:
+    """Return the position, from 0, of the entry that differs; None if the logs agree.
+
+    The entry that violates agreement comes first, since the other node may have overwritten its
+    own. Then come committed entries, because uncommitted ones also differ in correct runs.
+    """
+    if violation is not None and violation.invariant == "agreement":
+        match = re.search(r" at index (\d+),", violation.text)
+        if match:
+            return int(match[1]) - 1
+    committed = [status.entries(0, status.committed) for status in statuses]
+    for logs in (committed, [status.entries(0, status.last_index) for status in statuses]):
+        for index in sorted({index for log in logs for index in log}):
+            entries = [log[index] for log in logs if index in log]
+            if any(entry != entries[0] for entry in entries):
+                return index
+    return None
+
+
+def show_entry(entry: object) -> str:
+    """Format a log entry: by its own ``__str__`` if it has one, and otherwise with ``show``."""
+    kind: Any = type(entry)
+    return show(entry) if kind.__str__ is object.__str__ else str(entry)
+
+
+def check_compacted(node: int, status: Status) -> None:
+    """Raise LabError unless ``status.compacted`` is a number of entries."""
+    if type(status.compacted) is not int or status.compacted < 0:
+        raise LabError(
+            f"status() of node/{node} has compacted={status.compacted!r}; give the number of "
+            "entries before log[0], which is 0 without a snapshot"
+        )

@@ -1,0 +1,175 @@
+"""The immutable state of one protocol node, and the driver that applies one input to it.
+
+Nothing here is changed in place: ``Driver.apply`` copies the node before it runs a handler. So the
+search and the stepper can go back to any state.
+"""
+
+from collections.abc import Callable, Hashable, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
+
+from attrs import Factory, define, evolve, frozen
+
+from kube_actors.consensus import LabError, Node, Protocol, Request, Status, describe_error
+from kube_actors.lab.untimed.logs import check_compacted
+from kube_actors.lab.untimed.sources import Draws, WatchedEffects
+from kube_actors.lab.untimed.values import Shared, clone, freeze
+
+WRITES_MAX = 10_000
+
+Input = tuple[Any, ...]
+"""``("message", source, message)``, ``("timer", name)``, ``("request", request)``, ``("sync",)``,
+``("crash",)`` or ``("restart",)``."""
+
+
+@frozen(eq=False)
+class Process:
+    """A node with its timers and its disk.
+
+    Attributes:
+        id: The node's ID.
+        node: The node, or None while it is down.
+        timers: The names of the timers that are set, sorted.
+        writes: The record and the token of each unfinished write, oldest first.
+        disk: The durable records.
+        nonces: How many nonces the node has drawn.
+        now_s: The node's clock, which only a recorded step sets.
+    """
+
+    id: int
+    node: Node | None = None
+    timers: tuple[str, ...] = ()
+    writes: tuple[tuple[Any, Any], ...] = ()
+    disk: tuple[Any, ...] = ()
+    nonces: int = 0
+    now_s: float = 0.0
+
+
+@define
+class Output:
+    """The effects of one input that are visible outside the node.
+
+    ``error`` describes the exception of a handler; the node is then down.
+    """
+
+    sends: list[tuple[int, Any]] = Factory(list)
+    replies: list[tuple[int, Any]] = Factory(list)
+    rejections: list[int] = Factory(list)
+    status: Status = Factory(Status)
+    error: str = ""
+
+
+class _Options(dict[str, Any], Shared):
+    def __deepcopy__(self, memo: object) -> "_Options":
+        return self
+
+
+class Driver:
+    """Runs the handlers of one protocol.
+
+    Args:
+        protocol: The node class and its options.
+        nodes: The number of nodes.
+        slow_disks: A write stays unfinished until a ``sync``; otherwise it finishes at once.
+        mutant: Returns a context in which the handlers run.
+
+    Attributes:
+        read_clock: True once a handler has read ``out.now_s``.
+    """
+
+    def __init__(
+        self,
+        protocol: Protocol,
+        nodes: int,
+        slow_disks: bool,
+        mutant: Callable[[], AbstractContextManager[Any]] = nullcontext,
+    ) -> None:
+        self.node_class = protocol.node
+        self.ids = tuple(range(1, nodes + 1))
+        self.draws = Draws()
+        self.read_clock = False
+        self._options = _Options(protocol.options)
+        self._slow_disks = slow_disks
+        self._mutant = mutant
+
+    def apply(
+        self, process: Process, given: Input, draws: Sequence[float] | None = None
+    ) -> tuple[Process, Output]:
+        """Return a process after an input, and its output. Raises LabError."""
+        if given[0] in ("crash", "restart"):
+            process = evolve(process, node=None, timers=(), writes=())
+            if given[0] == "crash":
+                return process, Output()
+        self.draws.begin(process.id, process.nonces, draws)
+        try:
+            with self._mutant():
+                return self._run(process, given)
+        except LabError as error:
+            raise LabError(f"{self.node_class.__name__}: {error}") from error
+        except Exception as error:
+            down = evolve(process, node=None, timers=(), writes=())
+            return down, Output(error=f"node/{process.id} raised {describe_error(error)}")
+
+    def key(self, process: Process) -> Hashable:
+        """Return a key that is equal for processes that behave alike, their disks aside."""
+        try:
+            return (process.id, process.timers, freeze((process.node, process.writes)))
+        except (LabError, RecursionError) as error:
+            raise LabError(f"{self.node_class.__name__}: {error}") from error
+
+    def _run(self, process: Process, node_input: Input) -> tuple[Process, Output]:
+        """Run the handler on a copy of the node, and finish its writes unless disks are slow."""
+        try:
+            node, pending, (kind, *arguments) = clone(
+                (process.node, process.writes, node_input), {}
+            )
+        except TypeError as error:
+            raise LabError(f"cannot copy the node's state: {error}") from error
+        timers = set(process.timers)
+        writes = list(pending)
+        disk = list(process.disk)
+        if kind == "restart":
+            node = self.node_class(process.id, self.ids, self._options)
+            kind = "start"
+            arguments = [clone(process.disk, {})]
+        elif kind == "timer":
+            timers.discard(arguments[0])
+        output = Output()
+        for _ in range(WRITES_MAX):
+            if kind == "sync":
+                record, token = writes.pop(0)
+                disk.append(record)
+                kind = "durable"
+                arguments = [token]
+            out = WatchedEffects(self.draws)
+            out.now_s = process.now_s
+            getattr(node, f"on_{kind}")(out, *arguments)
+            self._collect(out, output, kind)
+            timers.update(out.timers)
+            timers.difference_update(
+                name for name, after_s in out.timers.items() if after_s is None
+            )
+            writes += [(clone(record, {}), token) for record, token in out.writes]
+            if self._slow_disks or not writes:
+                break
+            kind = "sync"
+        else:
+            raise LabError(f"each finished write begins another, {WRITES_MAX:,} times in a row")
+        output.status = node.status()
+        check_compacted(process.id, output.status)
+        parts = (tuple(sorted(timers)), tuple(writes), tuple(disk))
+        return Process(process.id, node, *parts, self.draws.nonces, process.now_s), output
+
+    def _collect(self, out: WatchedEffects, output: Output, kind: str) -> None:
+        for target, _ in out.sends:
+            if target not in self.ids:
+                raise LabError(f"on_{kind} sent to {target!r}; the nodes are {self.ids}")
+        self.read_clock |= out.read_clock
+        output.sends += clone(out.sends, {})
+        output.replies += out.replies
+        output.rejections += out.rejections
+
+
+def request_of(given: Input) -> Request | None:
+    """Return the request of an input, if it is one."""
+    return given[1] if given[0] == "request" else None

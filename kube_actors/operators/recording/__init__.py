@@ -1,9 +1,0 @@
-"""Records what a client does to an operator, and saves that as a scenario file.
-
-``client_run`` collects the client's requests in real time, ``translation`` turns them into steps,
-and ``scenario`` writes those down and replays them once.
-"""
-
-from kube_actors.operators.recording.scenario import Recording, record_scenario
-
-__all__ = ["Recording", "record_scenario"]

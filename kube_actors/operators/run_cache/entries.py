@@ -1,0 +1,123 @@
+"""The files of the cache: a directory for each fingerprint, with its runs and its progress."""
+
+import hashlib
+import json
+import os
+import re
+import zlib
+from collections import Counter
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.record import Record
+from kube_actors.operators.run_cache.encoding import decode, encode
+from kube_actors.operators.run_cache.fingerprint import UnknownInputs, fingerprint
+from kube_actors.serialization import make_private_directory, read_bytes, remove_tree, write_private
+
+_TESTS_MAX = 16
+_DIRECTORY = re.compile(r"inputs-[0-9a-f]{32}")
+_PROGRESS = "progress"
+
+
+def default_cache() -> Path:
+    """Return the directory in which the command keeps its cache."""
+    home = os.environ.get("XDG_CACHE_HOME", "")
+    home = home if os.path.isabs(home) else os.path.expanduser("~/.cache")
+    return Path(home, "kube-actors", "operator-tests")
+
+
+class Cache:
+    """The saved runs and progress of one test; without a ``directory`` it keeps nothing.
+
+    Attributes:
+        reused: The number of fault-free runs that were read.
+    """
+
+    def __init__(self, directory: Path | None = None, problem: str = "") -> None:
+        self._directory = directory
+        self._problem = problem
+        self.reused = 0
+        self._slot_uses: Counter[str] = Counter()
+        self._earlier_progress: dict[str, int] = {}
+        with suppress(AttributeError, TypeError, ValueError):
+            self._earlier_progress = {run: int(turn) for run, turn in self._read(_PROGRESS).items()}
+        self._new_progress: dict[str, int] = {}
+
+    @classmethod
+    def open(
+        cls, root: str | Path | None, test: OperatorTest, outputs: Iterable[Path] = ()
+    ) -> "Cache":
+        """Find the entries for a test's current inputs, and remove the least recently used."""
+        if root is None:
+            return cls()
+        try:
+            directory = Path(root, f"inputs-{fingerprint(test, [Path(root), *outputs])}")
+            make_private_directory(directory)
+            os.utime(directory)
+            known = [path for path in Path(root).iterdir() if _DIRECTORY.fullmatch(path.name)]
+            for path in sorted(known, key=os.path.getmtime)[:-_TESTS_MAX]:
+                remove_tree(path)
+        except (UnknownInputs, OSError) as error:
+            return cls(problem=f"the cache is not used: {error}")
+        return cls(directory)
+
+    def slot(self, *settings: object) -> str:
+        """Name the next fault-free run with these settings; a repetition is a run of its own."""
+        name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
+        self._slot_uses[name] += 1
+        return f"{name}-{self._slot_uses[name]}"
+
+    def load(self, slot: str) -> Record | None:
+        """Return the run that was saved in a slot, if any."""
+        record = self._read(slot)
+        if not isinstance(record, Record):
+            return None
+        self.reused += 1
+        return record
+
+    def save(self, slot: str, value: object) -> None:
+        """Write an entry, unless that fails."""
+        if self._directory:
+            with suppress(OSError, TypeError):
+                data = zlib.compress(json.dumps(encode(value)).encode(), 1)
+                make_private_directory(self._directory)
+                write_private(self._directory / slot, data)
+
+    def clear(self) -> None:
+        """Forget everything, because the operator no longer behaves as it did."""
+        if self._directory:
+            remove_tree(self._directory)
+            if self._directory.exists():  # Stale entries remain, and must not be read.
+                self._directory = None
+        self._slot_uses = Counter()
+        self._earlier_progress = {}
+        self.reused = 0
+
+    def turn(self, run: str) -> int:
+        """Return how often earlier searches made a run, or -1 if it revealed a finding."""
+        return self._earlier_progress.get(run, 0)
+
+    def add(self, run: str, *, revealed: bool) -> None:
+        """Note that a run was made, and whether it ``revealed`` a finding."""
+        self._new_progress[run] = -1 if revealed else max(self.turn(run), 0) + 1
+        self.save(_PROGRESS, self._earlier_progress | self._new_progress)
+
+    @property
+    def notes(self) -> list[str]:
+        """The lines that tell the user what the cache has contributed."""
+        notes = [self._problem] if self._problem else []
+        if self.reused:
+            notes.append(f"fault-free runs from the cache: {self.reused}, checked by a new one")
+        if others := len(self._earlier_progress.keys() - self._new_progress.keys()):
+            notes.append(f"other runs with the same inputs, made by earlier commands: {others}")
+        return notes
+
+    def _read(self, slot: str) -> Any:
+        if self._directory:
+            with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, zlib.error):
+                data = zlib.decompress(read_bytes(self._directory / slot))
+                return json.loads(data, object_hook=decode)
+        return None

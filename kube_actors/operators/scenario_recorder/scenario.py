@@ -1,0 +1,117 @@
+"""Records a client, writes its steps to a file, and checks that they can be taken again."""
+
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from attrs import frozen
+
+from kube_actors.api.manifest import dump_yaml
+from kube_actors.operators.definition import InvalidTest, OperatorTest, StartFailure, variant
+from kube_actors.operators.run import run_once
+from kube_actors.operators.scenario_recorder.client_run import ClientRun
+from kube_actors.operators.scenario_recorder.translation import Entry, translate
+from kube_actors.operators.startup import describe_start_failure
+from kube_actors.operators.steps import SCENARIO_FORMAT, parse_entry
+
+_HEADING = "# A recorded scenario, which you may edit. Run it with `kube-actors test --step FILE`."
+
+
+@frozen
+class Recording:
+    """The result of ``record_scenario``.
+
+    Attributes:
+        exit_code: That of the client.
+        steps: The number of steps in the file.
+        notes: The requests that were left out, and other things that the user should know.
+        log: The operator's output.
+    """
+
+    exit_code: int
+    steps: int
+    notes: Sequence[str]
+    log: str
+
+
+def record_scenario(
+    test: OperatorTest,
+    command: Sequence[str],
+    path: str | Path,
+    started: Callable[[Path], None] = lambda kubeconfig: None,
+) -> Recording:
+    """Run a client against the operator in real time, and save what it wrote and waited for.
+
+    Args:
+        test: The operator and its set-up. Any steps are taken before the client starts.
+        command: The client, which finds the cluster through $KUBECONFIG.
+        path: The scenario file, which must not exist yet. It is written after Ctrl-C too.
+        started: Called with the kubeconfig just before the client starts.
+
+    Raises:
+        InvalidTest: The operator does not start, or the client writes nothing.
+        OSError: The file cannot be created.
+    """
+    path = Path(path)
+    run = ClientRun(test, command, started)
+    path.touch(0o600, exist_ok=False)
+    try:
+        record = run.execute()
+    finally:
+        entries = translate(run.transcript, test.deployment.objects if test.deployment else ())
+        if _kept(entries):
+            path.write_text(render(entries), encoding="utf-8")
+        else:
+            path.unlink()
+    if run.exit_code is None:
+        raise StartFailure(describe_start_failure(record))
+    if not _kept(entries):
+        hint = "; ".join(_notes(entries)) or "it must use $KUBECONFIG, and create or change objects"
+        raise InvalidTest(f"the command exited with {run.exit_code}, and took no step: {hint}")
+    if any(map(_is_wait, _kept(entries))):
+        _leave_out_unmet_waits(test, entries)
+        path.write_text(render(entries), encoding="utf-8")
+    return Recording(run.exit_code, len(_kept(entries)), _notes(entries), record.log)
+
+
+def render(entries: Sequence[Entry]) -> str:
+    """Return the text of a scenario file, in which the steps that are left out are comments."""
+    lines, reason = [_HEADING, f"format: {SCENARIO_FORMAT}", "steps:"], ""
+    for entry in entries:
+        if entry.left_out not in ("", reason):
+            lines.append(f"# Left out: {entry.left_out}.")
+        text, reason = dump_yaml([entry.step]).removesuffix("\n"), entry.left_out
+        lines += [f"# {line}" for line in text.splitlines()] if reason else [text]
+    return "\n".join(lines) + "\n"
+
+
+def _leave_out_unmet_waits(test: OperatorTest, entries: Sequence[Entry]) -> None:
+    """Replay the steps until no wait times out: the client may have seen a passing state."""
+    while any(map(_is_wait, kept := _kept(entries))):
+        steps = [*test.steps, *(parse_entry(entry.step) for entry in kept)]
+        try:
+            violation = run_once(variant(test, steps), 1).violations.get("expect")
+        except InvalidTest:
+            return  # The search reports it.
+        if violation is None or not len(test.steps) < violation.step <= len(steps):
+            return
+        unmet = kept[violation.step - len(test.steps) - 1]
+        unmet.left_out = "it timed out in a replay, so it is a passing or random state, or a bug"
+
+
+def _kept(entries: Sequence[Entry]) -> list[Entry]:
+    return [entry for entry in entries if not entry.left_out]
+
+
+def _is_wait(entry: Entry) -> bool:
+    return isinstance(entry.step, str) and entry.step.startswith("wait ")
+
+
+def _notes(entries: Sequence[Entry]) -> list[str]:
+    notes = []
+    for reason in filter(None, dict.fromkeys(entry.left_out for entry in entries)):
+        first, *rest = (entry.step for entry in entries if entry.left_out == reason)
+        notes.append(f"left out `{first}`{f' and {len(rest)} more' if rest else ''}: {reason}")
+    if re.search(r"\bkind: Secret$", render(entries), re.MULTILINE):
+        notes.append("the file holds the values of Secrets: look at them before you commit it")
+    return notes

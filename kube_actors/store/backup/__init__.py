@@ -1,0 +1,36 @@
+"""Backup and restore: snapshots saved from a running member, verified and restored as a new group.
+
+Also prepares directories, for rebuilding a member or restoring a group from a file. Existing data
+is never overwritten.
+"""
+
+from typing import TYPE_CHECKING
+
+from kube_actors._base.lazy import lazy_exports
+from kube_actors.store.backup.padding import padding_of
+
+if TYPE_CHECKING:
+    from kube_actors.store.backup.directories import (
+        NotAMember,
+        prepare_rebuild,
+        restore_directories,
+    )
+    from kube_actors.store.backup.snapshot_file import (
+        SavedSnapshot,
+        decode_saved,
+        disks_from_snapshot,
+        encode_saved,
+    )
+else:
+    __getattr__ = lazy_exports(__name__)
+
+__all__ = [
+    "NotAMember",
+    "SavedSnapshot",
+    "decode_saved",
+    "disks_from_snapshot",
+    "encode_saved",
+    "padding_of",
+    "prepare_rebuild",
+    "restore_directories",
+]

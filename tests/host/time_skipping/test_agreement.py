@@ -1,0 +1,55 @@
+"""Small programs have the same outcomes in real time and on skipped time, and are never early."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.host.time_skipping.driver import skipped
+from tests.programs import find_program
+
+PROGRAMS = Path(__file__).with_name("programs")
+C = f"-w {PROGRAMS}/waits.c -o waits -pthread -lrt"
+ROWS = {
+    # The programs that it needs, the command that builds it, its own, and its number of waits.
+    "C": ("gcc", f"gcc {C}", "./waits", 66),
+    "C, static with musl": ("musl-gcc", f"musl-gcc -static {C}", "./waits", 66),
+    "Python": ("sleep", "", f"{sys.executable} {PROGRAMS}/waits.py.txt", 10),
+    "bash": ("bash", "", f"bash {PROGRAMS}/waits.sh", 7),
+    "Node.js": ("node", "", f"node {PROGRAMS}/waits.js", 7),
+    "Java": ("javac java", f"javac -d . {PROGRAMS}/Waits.java", "java -XX:-UsePerfData Waits", 6),
+    "Go": ("go", f"go build -o waits {PROGRAMS}/waits.go", "./waits", 5),
+}
+SKIPPED_UNIT_S = 60
+
+
+def table(lines):
+    rows = [line.split() for line in lines]
+    return {row[0]: row[1] for row in rows}, {row[0]: float(row[2]) for row in rows}
+
+
+@pytest.mark.parametrize(
+    "language",
+    [pytest.param(name, marks=pytest.mark.system(*row[0].split())) for name, row in ROWS.items()],
+)
+def test_each_wait_ends_as_in_real_time(language, tmp_path, monkeypatch):
+    needs, build, line, count = ROWS[language]
+    directory = Path(find_program(needs.split()[0])).parent
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", f"{directory}:{os.environ['PATH']}")
+    monkeypatch.setenv("GOCACHE", f"{sys.prefix}/go-cache")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    subprocess.run(build, shell=True, check=True)
+    real_unit_s = "1" if language.startswith("C") else "0.3"
+    with subprocess.Popen([*line.split(), real_unit_s], stdout=subprocess.PIPE, text=True) as real:
+        lines, status = skipped(f"subprocess.run({[*line.split(), str(SKIPPED_UNIT_S)]})")
+        expected, real_lengths = table(real.communicate()[0].splitlines())
+    outcomes, lengths = table(lines)
+    assert len(expected) == count
+    assert outcomes == expected
+    assert {name: units for name, units in real_lengths.items() if units < 0.95} == {}
+    assert {name: units for name, units in lengths.items() if not 0.999 < units < 1.2} == {}
+    assert status.skipped_s > count * SKIPPED_UNIT_S / 2
+    assert status.notes == []
