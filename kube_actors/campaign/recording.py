@@ -11,6 +11,7 @@ from typing import Any, Literal, cast, get_args
 
 from attrs import evolve, field, frozen
 
+from kube_actors.invariants import Violation
 from kube_actors.serialization import (
     InputError,
     Malformed,
@@ -175,6 +176,10 @@ class Recording:
         if lane:
             self.lanes.setdefault(lane)
         self.violations.append(RecordedViolation(step, time_s, lane, property, text))
+
+    def add_violation(self, found: Violation) -> None:
+        """Record a checker's violation, on the lane of its object."""
+        self.violation(found.step, found.time_s, found.object, found.invariant, found.text)
 
     @property
     def end_s(self) -> float:

@@ -275,13 +275,7 @@ class _Recorder(Watcher):
             )
         if violation := outcome.violation:
             violation = evolve(violation, step=violation.step or outcome.steps)
-            recording.violation(
-                violation.step,
-                violation.time_s,
-                violation.object,
-                violation.invariant,
-                violation.text,
-            )
+            recording.add_violation(violation)
 
     def _event(self, node: int, kind: str, text: str = "", **data: int) -> None:
         step, now_s = self._simulation.steps, self._simulation.now_s

@@ -20,6 +20,7 @@ from kube_actors.lab.untimed import (
     request_of,
     show,
 )
+from kube_actors.simulation.protocol import message_kind
 
 
 @frozen(eq=False)
@@ -33,12 +34,7 @@ class Message:
     @property
     def kind(self) -> str:
         """A short name: the leading string of a tuple, the ``type`` of a dict, or the class."""
-        head = self.body
-        if type(head) in (tuple, list) and head:
-            head = head[0]
-        elif isinstance(head, dict):
-            head = head.get("type", head.get("kind"))
-        return head if isinstance(head, str) else type(self.body).__name__
+        return message_kind(self.body)
 
     def __str__(self) -> str:
         route = f"(source={self.source}, target={self.target}, "

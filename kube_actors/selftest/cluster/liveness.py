@@ -6,8 +6,7 @@ violation.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
-
-from attrs import frozen
+from typing import Protocol
 
 from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
@@ -26,27 +25,28 @@ QUIET_POLLS = 6
 """The number of consecutive successful checks after which the cluster counts as converged."""
 
 
-@frozen
-class RecoveryState:
-    """What ``recover`` needs in order to check that a cluster converges after its faults.
+_Expectations = Sequence[Callable[[], Awaitable[None]]]
 
-    ``dead`` names the machines that stay down, and ``surviving_masters`` has the numbers of the
-    other masters. ``settle`` runs the checks that waited for the store's history; all of them if
-    its argument is true. Each of ``expectations`` raises AssertionError until it is met, which may
-    take ``timeout_s``.
-    """
+
+class RecoveryState(Protocol):
+    """A cluster simulation after its faults; ``dead`` names the machines that stay down."""
 
     history: History
     violations: Violations
-    watches: Sequence[WatchChecker]
+    watches: list[WatchChecker]
     dead: tuple[str, ...]
-    surviving_masters: tuple[int, ...]
-    settle: Callable[[bool], None]
-    expectations: tuple[Callable[[], Awaitable[None]], ...]
-    timeout_s: float
+
+    @property
+    def surviving_masters(self) -> tuple[int, ...]:
+        """The masters that are not dead."""
+
+    def settle(self, *, final: bool = False) -> None:
+        """Run the checks for which the history is complete."""
 
 
-async def recover(client: Client, state: RecoveryState) -> None:
+async def recover(
+    client: Client, state: RecoveryState, expected: _Expectations, timeout_s: float
+) -> None:
     """Wait until the cluster has converged, and report what has not in time."""
     probes_done = target_revision = 0
 
@@ -66,18 +66,18 @@ async def recover(client: Client, state: RecoveryState) -> None:
                 probes_done += 1
             except (StatusError, ActorError) as error:
                 missing.append(("store-heals", f"a fresh write or read failed: {error}"))
-        state.settle(False)
+        state.settle()
         missing += _convergence_problems(state, target_revision)
         target_revision = state.history.revision
-        return missing + await _unmet_expectations(state)
+        return missing + await _unmet_expectations(expected)
 
     unresolved = await settle(
-        problems, timeout_s=state.timeout_s, stable_s=QUIET_POLLS * POLL_S, period_s=POLL_S
+        problems, timeout_s=timeout_s, stable_s=QUIET_POLLS * POLL_S, period_s=POLL_S
     )
     for invariant, text in unresolved or ():
-        text = f"after {state.timeout_s:g} s without faults: {text}"
+        text = f"after {timeout_s:g} s without faults: {text}"
         state.violations.report(invariant, text)
-    state.settle(True)
+    state.settle(final=True)
     await _check_steps(state, client.actor)
     members = state.surviving_masters
     if text := await differing_hashes(client.actor, members, state.history.revision):
@@ -102,10 +102,10 @@ def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tu
     return problems
 
 
-async def _unmet_expectations(state: RecoveryState) -> list[tuple[str, str]]:
+async def _unmet_expectations(expected: _Expectations) -> list[tuple[str, str]]:
     """Run the plan's expectations; return (invariant, description) for each that fails."""
     problems = []
-    for expectation in state.expectations:
+    for expectation in expected:
         try:
             await expectation()
         except AssertionError as error:

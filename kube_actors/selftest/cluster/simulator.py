@@ -46,7 +46,7 @@ from kube_actors.selftest.cluster.faults import (
 )
 from kube_actors.selftest.cluster.history import History
 from kube_actors.selftest.cluster.invariants import INVARIANTS
-from kube_actors.selftest.cluster.liveness import RecoveryState, recover
+from kube_actors.selftest.cluster.liveness import recover
 from kube_actors.selftest.cluster.observers import observing
 from kube_actors.selftest.cluster.read_only import probe
 from kube_actors.selftest.cluster.small_limits import small_limits
@@ -287,7 +287,8 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         await self.injector.heal()
         self.dead = self.injector.dead
         async with self.client("client/liveness") as client:
-            await recover(client, self._recovery_state())
+            expected = [partial(expectation, self) for expectation in self.plan.expectations]
+            await recover(client, self, expected, self.plan.settle_s)
         self.network.stop_recording()
 
     def outcome(self) -> None:
@@ -296,18 +297,6 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     def _evidence(self) -> Evidence:
         return evolve(super()._evidence(), affected=self.evidence().affected)
-
-    def _recovery_state(self) -> RecoveryState:
-        return RecoveryState(
-            self.history,
-            self.violations,
-            self.watches,
-            self.dead,
-            self.surviving_masters,
-            lambda final: self.settle(final=final),
-            tuple(partial(expectation, self) for expectation in self.plan.expectations),
-            self.plan.settle_s,
-        )
 
     async def disturb(self) -> None:
         """Run the workload's clients until the schedule ends."""

@@ -21,13 +21,14 @@ DEPLOYMENTS = 4
 JOBS = 3
 SPACES = 2
 KINDS = 2
+GAP_S = 1.5
 GROUP = "simulated.example.com"
 PODS_MAX = 38
 """The most pods at a time: six plus a surge of two per Deployment, and two per Job."""
 
 
 class Workload:
-    """A client that makes random changes to the cluster, pausing up to ``gap_s`` between them.
+    """A client that makes random changes to the cluster, pausing up to ``GAP_S`` between them.
 
     ``only`` may be "rollouts" (only Deployments) or "kinds" (only CRDs and their objects).
     """
@@ -39,7 +40,6 @@ class Workload:
         draw: Random,
         acked: Acknowledged,
         *,
-        gap_s: float = 1.5,
         only: str = "",
         cpu_m: int = 50,
     ) -> None:
@@ -48,7 +48,6 @@ class Workload:
         self._client_name = client_name
         self._random = draw
         self._acked = acked
-        self._gap_s = gap_s
         self._only = only
         self._cpu_m = cpu_m
         self._rollout_count = 0
@@ -56,7 +55,7 @@ class Workload:
     async def run(self) -> None:
         """Make random changes until cancelled, ignoring rejections."""
         while True:
-            await anyio.sleep(self._random.uniform(0, self._gap_s))
+            await anyio.sleep(self._random.uniform(0, GAP_S))
             step = self._choose_step()
             try:
                 await step()

@@ -25,7 +25,7 @@ class SimulatedDisk(MemoryDisk):
     """A ``MemoryDisk`` with more faults.
 
     While ``full``, writes fail. With ``misdirect_next``, the next write is acknowledged but lands
-    on older records. ``torn`` counts torn writes. ``reused_identity`` is set if a member votes or
+    on older records. ``reused_identity`` is set if a member votes or
     stores entries under the ID of a disk that it lost. If ``operations`` is a list, it records the
     operations since the disk was last empty.
     """
@@ -34,7 +34,6 @@ class SimulatedDisk(MemoryDisk):
         super().__init__(sync_s=sync_s)
         self.usual_sync_s = sync_s
         self.full = False
-        self.torn = 0
         self.misdirect_next = False
         self.reused_identity = False
         self.operations: list[DiskOperation] | None = None
@@ -167,7 +166,6 @@ class SimulatedDisk(MemoryDisk):
         for hard_state, entries in self._in_flight:
             kept_count = self._random.randint(0, len(entries))
             self._append(entries[:kept_count])
-            self.torn += 1
             # The log has the hard state after the entries, so a torn write loses it too.
             is_torn = kept_count < len(entries) or self._random.random() < 0.5
             self._record_operation((None if is_torn else hard_state, entries[:kept_count]))

@@ -157,12 +157,6 @@ class ActorSimulation(ABC):
     def _on_violation(self, violation: Violation) -> None:
         """Add a violation to the recording, and end the run if its invariant is in ``until``."""
         if self._recording is not None:
-            self._recording.violation(
-                violation.step,
-                violation.time_s,
-                violation.object,
-                violation.invariant,
-                violation.text,
-            )
+            self._recording.add_violation(violation)
         if violation.invariant in self._until and self._scope is not None:
             self._scope.cancel()

@@ -80,13 +80,11 @@ class RaftScenario(SwarmScenario[SwarmConfig]):
         if recorder is not None:
             recorder.finish(group.clients.history)
         if violation is not None:
-            step = group.events
-            now_s = group.now_s
             active = tuple(fault.entry.describe() for fault in group.active)
-            violation = evolve(violation, step=step, time_s=now_s, faults=active)
+            violation = evolve(violation, step=group.events, time_s=group.now_s, faults=active)
             findings.append(Finding.of(self.name, seed, violation))
             if recording is not None:
-                recording.violation(step, now_s, "", violation.invariant, violation.text)
+                recording.add_violation(violation)
         group.coverage["message lost"] = group.network.fates["lost"]
         group.coverage["message repeated"] = group.network.fates["duplicated"]
         outcome = group.outcome()

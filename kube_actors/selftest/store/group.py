@@ -34,8 +34,8 @@ _STAYS_DOWN = (CannotRebuild, CorruptLog, ForeignDisk, LostLog)
 class MemberSlot:
     """An address and a disk. ``number`` is the ID of its member, or 0 if it is empty.
 
-    ``joining`` means that the member was added to an existing group, and ``removed`` that it has
-    learned of its removal. ``error_text`` says why it is down.
+    ``joining`` means that the member was added to an existing group.
+    ``error_text`` says why it is down.
     """
 
     at: int
@@ -43,7 +43,6 @@ class MemberSlot:
     number: int = 0
     joining: bool = False
     error_text: str = ""
-    removed: bool = False
     dead: bool = False
 
     @property
@@ -91,8 +90,7 @@ class StoreGroup:
 
     def kill(self, slot: MemberSlot) -> None:
         """Kill a slot's member."""
-        if slot.address in self._supervisor:
-            self._supervisor.kill(slot.address)
+        self.signal(slot, Supervisor.kill)
 
     def revive(self, slot: MemberSlot) -> None:
         """Restart a slot's member, also one that had stopped by itself."""
@@ -103,20 +101,10 @@ class StoreGroup:
         else:
             self._start(slot)
 
-    def crash(self, slot: MemberSlot) -> None:
-        """Crash a member with an exception; its supervisor restarts it."""
+    def signal(self, slot: MemberSlot, action: Callable[[Supervisor, str], object]) -> None:
+        """Have the supervisor kill, crash, pause or resume a slot's member, if there is one."""
         if slot.address in self._supervisor:
-            self._supervisor.crash(slot.address)
-
-    def pause(self, slot: MemberSlot) -> None:
-        """Pause a slot's member."""
-        if slot.address in self._supervisor:
-            self._supervisor.pause(slot.address)
-
-    def resume(self, slot: MemberSlot) -> None:
-        """Resume a paused member."""
-        if slot.address in self._supervisor:
-            self._supervisor.resume(slot.address)
+            action(self._supervisor, slot.address)
 
     async def rebuild(self, slot: MemberSlot) -> None:
         """Discard a member's log and replicate it again, as ``store rebuild`` does."""
@@ -128,9 +116,7 @@ class StoreGroup:
 
     async def settle(self, slot: MemberSlot, number: int) -> None:
         """Start a newly added member in a slot, with an empty disk."""
-        if slot.address in self._supervisor:
-            await self._supervisor.stop(slot.address)
-        slot.disk.renew()
+        await self.vacate(slot)
         slot.number = number
         slot.joining = True
         slot.error_text = ""
@@ -158,7 +144,6 @@ class StoreGroup:
             **self.swarm.limits,
         )
         slot.error_text = ""
-        slot.removed = False
         try:
             await run_member(actor, config, slot.disk)
         except _STAYS_DOWN as error:
@@ -170,4 +155,3 @@ class StoreGroup:
             self._on_unexpected_crash(slot, error)
         else:
             slot.error_text = "it was removed from its group"
-            slot.removed = True

@@ -21,7 +21,7 @@ def check_history(ledger: Ledger, history: Sequence[Operation]) -> None:
         position = _position(ledger, operation)
         if position is not None:
             ordered.append((*position, operation.invoked_us, operation))
-    ordered.sort(key=_sort_key)
+    ordered.sort(key=lambda item: item[:3])
     latest_us = -1
     latest: Operation | None = None
     for _, _, invoked_us, operation in ordered:
@@ -34,10 +34,6 @@ def check_history(ledger: Ledger, history: Sequence[Operation]) -> None:
         if invoked_us > latest_us:
             latest_us = invoked_us
             latest = operation
-
-
-def _sort_key(item: tuple[int, int, int, Operation]) -> tuple[int, int, int]:
-    return item[:3]
 
 
 def _position(ledger: Ledger, operation: Operation) -> tuple[int, int] | None:

@@ -16,14 +16,6 @@ from kube_actors.faults import Entry, Schedule
 from kube_actors.selftest.raft.faults.targets import LEADER, stores
 from kube_actors.selftest.raft.swarm import SwarmConfig
 
-MEMBER: Final = "member"
-SIDE: Final = "side"
-INWARD: Final = "inward"
-LINK: Final = "link"
-SPARE: Final = "spare"
-MANY: Final = "many"
-NONE: Final = "none"
-
 ISOLATE_LEADER: Final = kinds.Partition(LEADER)
 MUTE_LEADER: Final = kinds.Partition(LEADER, one_way=True)
 
@@ -31,26 +23,49 @@ Build = Callable[[tuple[str, ...], float], kinds.Fault]
 """Makes a fault from its groups of targets and an amount."""
 
 
+def _member(random: Random, swarm: SwarmConfig) -> list[int]:
+    return [random.choice(swarm.every_id)]
+
+
+def _link(random: Random, swarm: SwarmConfig) -> list[int]:
+    return random.sample(swarm.every_id, 2) if len(swarm.every_id) > 1 else []
+
+
+def _side(random: Random, swarm: SwarmConfig) -> list[int]:
+    ids = swarm.every_id
+    return sorted(random.sample(ids, random.randint(1, max(1, len(ids) - 1))))
+
+
+def _spare(random: Random, swarm: SwarmConfig) -> list[int]:
+    return [random.choice(swarm.every_id[swarm.members :] or swarm.ids)]
+
+
+def _several(random: Random, swarm: SwarmConfig) -> list[int]:
+    ids = swarm.every_id
+    return sorted(random.sample(ids, random.randint(1, min(3, len(ids)))))
+
+
 @frozen
 class Pattern:
     """The targets, duration (seconds; None: instant) and amounts with which a fault is drawn."""
 
     build: Build
-    at: str
+    at: Callable[[Random, SwarmConfig], list[int]] | None
     duration_s: tuple[float, float] | None = None
     amounts: tuple[float, ...] = (0.0,)
+    inward: bool = False
 
     def fault(
         self, members: Sequence[int], amount: float, swarm: SwarmConfig
     ) -> kinds.Fault | None:
         """Return the fault on these members, or None if the group has no link for it."""
         groups = stores(*members)
-        if self.at == LINK:
+        if self.at is _link:
             groups = (*stores(*members[:1]), *stores(*members[1:]))
-        elif self.at == INWARD:
+        elif self.inward:
             others = [member for member in swarm.every_id if member not in members]
             groups = (*stores(*others), *groups)
-        if self.at != NONE and not all(groups):
+        if self.at and not all(groups):
             return None
         fault = self.build(groups, amount)
         return None if len(swarm.every_id) == 1 and fault.spec.group == "network" else fault
@@ -80,71 +95,71 @@ def _kill_or_power_loss(groups: tuple[str, ...], kept_share: float) -> kinds.Fau
 _CUT: Final = _without_amount(partial(kinds.Partition, one_way=True))
 
 NETWORK: Final = {
-    "partition": Pattern(_without_amount(kinds.Partition), SIDE, (0.1, 1.0)),
-    "cut-inward": Pattern(_CUT, INWARD, (0.1, 0.8)),
-    "cut-outward": Pattern(_CUT, SIDE, (0.1, 0.8)),
-    "isolate-leader": Pattern(lambda *_: ISOLATE_LEADER, NONE, (0.1, 0.5)),
-    "mute-leader": Pattern(lambda *_: MUTE_LEADER, NONE, (0.1, 0.5)),
+    "partition": Pattern(_without_amount(kinds.Partition), _side, (0.1, 1.0)),
+    "cut-inward": Pattern(_CUT, _side, (0.1, 0.8), inward=True),
+    "cut-outward": Pattern(_CUT, _side, (0.1, 0.8)),
+    "isolate-leader": Pattern(lambda *_: ISOLATE_LEADER, None, (0.1, 0.5)),
+    "mute-leader": Pattern(lambda *_: MUTE_LEADER, None, (0.1, 0.5)),
     "clog-leader": Pattern(
         lambda _, delay_s: kinds.Delay(LEADER, delay_s, direction="in"),
-        NONE,
+        None,
         (0.1, 0.8),
         (0.03, 0.09, 0.3),
     ),
-    "cut": Pattern(_CUT, LINK, (0.1, 1.0)),
-    "hold": Pattern(_on_link(_without_amount(kinds.Hold)), LINK, (0.05, 0.6)),
-    "clog": Pattern(_on_link(kinds.Delay), LINK, (0.1, 0.8), (0.02, 0.1, 0.4)),
+    "cut": Pattern(_CUT, _link, (0.1, 1.0)),
+    "hold": Pattern(_on_link(_without_amount(kinds.Hold)), _link, (0.05, 0.6)),
+    "clog": Pattern(_on_link(kinds.Delay), _link, (0.1, 0.8), (0.02, 0.1, 0.4)),
     "lose": Pattern(
-        lambda _, probability: kinds.Loss("store/*", probability), NONE, (0.1, 0.6), (0.2, 0.5)
+        lambda _, probability: kinds.Loss("store/*", probability), None, (0.1, 0.6), (0.2, 0.5)
     ),
-    "reorder": Pattern(lambda _, delay_s: kinds.Jitter(delay_s), NONE, (0.1, 0.8), (0.05, 0.3)),
-    "replay": Pattern(_with_count(kinds.Redeliver), MEMBER, None, (1, 5, 30)),
-    "full": Pattern(_with_count(kinds.InboxLimit), MEMBER, (0.1, 0.5), (0, 1, 3)),
+    "reorder": Pattern(lambda _, delay_s: kinds.Jitter(delay_s), None, (0.1, 0.8), (0.05, 0.3)),
+    "replay": Pattern(_with_count(kinds.Redeliver), _member, None, (1, 5, 30)),
+    "full": Pattern(_with_count(kinds.InboxLimit), _member, (0.1, 0.5), (0, 1, 3)),
     "lose-snapshots": Pattern(
-        lambda _, probability: kinds.SnapshotLoss(probability), NONE, (0.3, 2.0), (0.5, 1.0)
+        lambda _, probability: kinds.SnapshotLoss(probability), None, (0.3, 2.0), (0.5, 1.0)
     ),
 }
 PROCESS: Final = {
-    "crash": Pattern(_kill_or_power_loss, MEMBER, (0.01, 0.8), (0, 0.5, 1.0)),
-    "crash-writing": Pattern(kinds.CrashInWrite, MEMBER, (0.05, 0.5), (0.3, 0.6, 1.0)),
-    "pause": Pattern(_without_amount(kinds.Pause), MEMBER, (0.05, 0.6)),
+    "crash": Pattern(_kill_or_power_loss, _member, (0.01, 0.8), (0, 0.5, 1.0)),
+    "crash-writing": Pattern(kinds.CrashInWrite, _member, (0.05, 0.5), (0.3, 0.6, 1.0)),
+    "pause": Pattern(_without_amount(kinds.Pause), _member, (0.05, 0.6)),
 }
 STORAGE: Final = {
-    "torn": Pattern(partial(kinds.CrashInWrite, torn=True), MEMBER, (0.01, 0.5), (0, 0.5)),
-    "rot": Pattern(kinds.CorruptLog, MEMBER, None, (0.0, 0.5, 1.0)),
-    "rot-on-write": Pattern(_without_amount(kinds.CorruptWrite), MEMBER),
-    "rot-on-read": Pattern(_without_amount(kinds.CorruptRead), MEMBER),
-    "misdirected": Pattern(kinds.MisdirectedWrite, MEMBER, None, (0.3, 0.9)),
-    "slow-disk": Pattern(kinds.DiskSlow, MEMBER, (0.1, 0.8), (0.02, 0.2)),
-    "io-error": Pattern(_without_amount(kinds.DiskFailure), MEMBER, (0.05, 0.4)),
-    "no-space": Pattern(_without_amount(kinds.DiskFull), MEMBER, (0.05, 0.4)),
-    "fsync-failure": Pattern(_without_amount(kinds.FsyncFailure), MEMBER, (0.05, 0.4)),
+    "torn": Pattern(partial(kinds.CrashInWrite, torn=True), _member, (0.01, 0.5), (0, 0.5)),
+    "rot": Pattern(kinds.CorruptLog, _member, None, (0.0, 0.5, 1.0)),
+    "rot-on-write": Pattern(_without_amount(kinds.CorruptWrite), _member),
+    "rot-on-read": Pattern(_without_amount(kinds.CorruptRead), _member),
+    "misdirected": Pattern(kinds.MisdirectedWrite, _member, None, (0.3, 0.9)),
+    "slow-disk": Pattern(kinds.DiskSlow, _member, (0.1, 0.8), (0.02, 0.2)),
+    "io-error": Pattern(_without_amount(kinds.DiskFailure), _member, (0.05, 0.4)),
+    "no-space": Pattern(_without_amount(kinds.DiskFull), _member, (0.05, 0.4)),
+    "fsync-failure": Pattern(_without_amount(kinds.FsyncFailure), _member, (0.05, 0.4)),
 }
 CLOCK: Final = {
-    "clock-step": Pattern(_with_count(kinds.ClockJump), MEMBER, None, (3, 10, 30)),
-    "clock-back": Pattern(_without_amount(kinds.ClockStop), MEMBER, (0.05, 0.4)),
+    "clock-step": Pattern(_with_count(kinds.ClockJump), _member, None, (3, 10, 30)),
+    "clock-back": Pattern(_without_amount(kinds.ClockStop), _member, (0.05, 0.4)),
     "drift": Pattern(
         lambda targets, rate: kinds.ClockDrift(targets, max(rate, 0.1)),
-        MEMBER,
+        _member,
         (0.2, 1.5),
         (0.5, 0.8, 1.25, 2.0),
     ),
 }
 LEADERSHIP: Final = {
-    "transfer": Pattern(_without_amount(kinds.TransferLeader), MEMBER),
-    "campaign": Pattern(_without_amount(kinds.StartElection), MEMBER),
-    "forget": Pattern(_without_amount(kinds.ForgetLeader), MEMBER),
-    "unreachable": Pattern(_without_amount(kinds.ReportUnreachable), MEMBER),
+    "transfer": Pattern(_without_amount(kinds.TransferLeader), _member),
+    "campaign": Pattern(_without_amount(kinds.StartElection), _member),
+    "forget": Pattern(_without_amount(kinds.ForgetLeader), _member),
+    "unreachable": Pattern(_without_amount(kinds.ReportUnreachable), _member),
 }
 MEMBERSHIP: Final = {
-    "add": Pattern(_without_amount(kinds.AddMember), SPARE),
-    "add-learner": Pattern(_without_amount(partial(kinds.AddMember, learner=True)), SPARE),
-    "promote": Pattern(_without_amount(kinds.PromoteMember), MEMBER),
-    "demote": Pattern(_without_amount(kinds.DemoteMember), MEMBER),
-    "remove": Pattern(_without_amount(kinds.RemoveMember), MEMBER),
-    "joint": Pattern(_with_count(kinds.JointChange), MANY, None, (0, 1, 2)),
-    "leave-joint": Pattern(lambda *_: kinds.LeaveJoint(), NONE),
-    "lose-disk": Pattern(_without_amount(kinds.ReplaceMember), MEMBER),
+    "add": Pattern(_without_amount(kinds.AddMember), _spare),
+    "add-learner": Pattern(_without_amount(partial(kinds.AddMember, learner=True)), _spare),
+    "promote": Pattern(_without_amount(kinds.PromoteMember), _member),
+    "demote": Pattern(_without_amount(kinds.DemoteMember), _member),
+    "remove": Pattern(_without_amount(kinds.RemoveMember), _member),
+    "joint": Pattern(_with_count(kinds.JointChange), _several, None, (0, 1, 2)),
+    "leave-joint": Pattern(lambda *_: kinds.LeaveJoint(), None),
+    "lose-disk": Pattern(_without_amount(kinds.ReplaceMember), _member),
 }
 PATTERNS: Final[Mapping[str, Pattern]] = {
     **NETWORK,
@@ -193,7 +208,7 @@ def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> Entry | No
     until_s = None
     if pattern.duration_s is not None:
         until_s = round(min(at_s + random.uniform(*pattern.duration_s), swarm.faults_s), 3)
-    members = _TARGETS[pattern.at](random, swarm)
+    members = pattern.at(random, swarm) if pattern.at else []
     fault = pattern.fault(members, random.choice(pattern.amounts), swarm)
     return Entry.at(at_s, fault, until_s) if fault else None
 
@@ -221,7 +236,7 @@ def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[Entry]:
                 )
             )
     elif swarm.members > 2 and swarm.quiet and random.random() < 0.3:
-        source, target = map(stores, _choose_link(random, swarm))
+        source, target = map(stores, _link(random, swarm))
         faults.append(Entry.at(at_s, kinds.ResidualCut(source, peers=target, direction="out")))
     # One entry at a time over a slow network is correct, but exceeds the liveness timeout.
     options = swarm.options
@@ -232,41 +247,8 @@ def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[Entry]:
     if random.random() < 0.15 and pipelined:
         faults.append(Entry.at(at_s, kinds.ResidualLatency(random.choice((0.02, 0.03)))))
     elif swarm.members > 1 and random.random() < 0.3:
-        source, target = map(stores, _choose_link(random, swarm))
+        source, target = map(stores, _link(random, swarm))
         faults.append(
             Entry.at(at_s, kinds.ResidualDelay(source, 0.01, peers=target, direction="out"))
         )
     return faults
-
-
-def _choose_member(random: Random, swarm: SwarmConfig) -> list[int]:
-    return [random.choice(swarm.every_id)]
-
-
-def _choose_link(random: Random, swarm: SwarmConfig) -> list[int]:
-    return random.sample(swarm.every_id, 2) if len(swarm.every_id) > 1 else []
-
-
-def _choose_side(random: Random, swarm: SwarmConfig) -> list[int]:
-    ids = swarm.every_id
-    return sorted(random.sample(ids, random.randint(1, max(1, len(ids) - 1))))
-
-
-def _choose_spare(random: Random, swarm: SwarmConfig) -> list[int]:
-    return [random.choice(swarm.every_id[swarm.members :] or swarm.ids)]
-
-
-def _choose_several(random: Random, swarm: SwarmConfig) -> list[int]:
-    ids = swarm.every_id
-    return sorted(random.sample(ids, random.randint(1, min(3, len(ids)))))
-
-
-_TARGETS: Final[dict[str, Callable[[Random, SwarmConfig], list[int]]]] = {
-    MEMBER: _choose_member,
-    LINK: _choose_link,
-    SIDE: _choose_side,
-    SPARE: _choose_spare,
-    MANY: _choose_several,
-    INWARD: _choose_side,
-    NONE: lambda *_: [],
-}

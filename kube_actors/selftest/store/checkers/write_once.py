@@ -16,7 +16,6 @@ class WriteOnceChecker:
         self._history = history
         self._violations = violations
         self._rejected: dict[bytes, str] = {}
-        self.unknown = 0
 
     def refused(self, value: bytes, client_name: str, why: str) -> None:
         """Note that the write of this value was rejected as certainly not applied."""

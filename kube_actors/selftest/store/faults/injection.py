@@ -11,7 +11,7 @@ from typing import Final
 import anyio
 
 from kube_actors import faults
-from kube_actors.actor import LinkQuality, covering
+from kube_actors.actor import LinkQuality, Supervisor, covering
 from kube_actors.faults import Entry
 from kube_actors.selftest.harness import (
     DAMAGING,
@@ -97,9 +97,9 @@ class StoreInjector(ScheduleInjector):
                 group.kill(slot)
                 slot.dead = slot.dead or isinstance(fault, faults.Destroy)
             elif isinstance(fault, faults.Crash):
-                group.crash(slot)
+                group.signal(slot, Supervisor.crash)
             elif fault.effect().paused:
-                group.pause(slot)
+                group.signal(slot, Supervisor.pause)
             elif isinstance(fault, faults.MisdirectedWrite):
                 slot.disk.misdirect_next = True
             elif isinstance(fault, DAMAGING):
@@ -122,7 +122,7 @@ class StoreInjector(ScheduleInjector):
             if fault.effect().down:
                 self._apply_power(slot)
             elif fault.effect().paused and not self._state(slot).paused:
-                self._group.resume(slot)
+                self._group.signal(slot, Supervisor.resume)
             elif isinstance(fault, DAMAGING):
                 await self._rebuild(slot)
 

@@ -49,7 +49,6 @@ class RequestRecorder:
         try:
             response = await client.txn(request)
         except OutcomeUnknown:
-            self.write_once.unknown += 1
             raise
         except ActorError as error:
             self.full = self.full or isinstance(error, NoSpace)
