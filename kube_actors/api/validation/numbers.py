@@ -1,6 +1,6 @@
 """Validation of numbers, quantities, names and lists that many kinds have in common."""
 
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any
 
 from kube_actors.api import names
@@ -162,7 +162,12 @@ def driver_name(name: str, path: str) -> Causes:
 
 
 def one_of(
-    tree: Tree, key: str, path: str, allowed: tuple[str, ...], *, required: bool = False
+    tree: Mapping[str, Any],
+    key: str,
+    path: str,
+    allowed: tuple[str, ...],
+    *,
+    required: bool = False,
 ) -> Causes:
     """Check that the field ``tree[key]``, if set, has one of the values in ``allowed``."""
     value = tree.get(key)

@@ -9,9 +9,9 @@ import click
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.operators.configuration import configuration_options
 from kube_actors.cli.operators.deployment import deployment_options, make_deployment
+from kube_actors.cli.operators.recording import RecordingCommand, record_option
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
-from kube_actors.cli.operators.scenario_recorder import RecordingCommand, record_option
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
 from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options, suggest_stand_ins
 from kube_actors.cli.output import echo, show_progress

@@ -280,7 +280,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         for part in self.plan.setup:
             await part(self)
         for position, part in enumerate(self.plan.parts):
-            self.tasks.start_soon(part, self, name=f"part {position}")
+            self.tasks.start_soon(self._run_part, part, name=f"part {position}")
 
     async def recover(self) -> None:
         """Heal every fault but the permanent ones, and wait for convergence."""
@@ -363,6 +363,9 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             injector.replace(entries_of(fork_point.schedule, "cluster", self.plan.shape))
         if fork_point.then is not None:
             await fork_point.then(self)
+
+    async def _run_part(self, part: Part) -> None:
+        await part(self)
 
     def settle(self, *, final: bool = False) -> None:
         """Run the checks for which the history is complete."""
