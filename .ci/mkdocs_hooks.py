@@ -1,6 +1,7 @@
 """mkdocs hooks: generate the CLI reference and the package list, and add the top-level pages."""
 
 import ast
+import gc
 import html
 import inspect
 import re
@@ -12,6 +13,8 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 
 from kube_actors.cli import main
+
+gc.set_threshold(200_000)  # The parsed package is millions of objects, and none is garbage.
 
 ROOT = Path(__file__).parent.parent
 LIBRARY = ROOT / "kube_actors"

@@ -8,6 +8,7 @@ import os
 import re
 import secrets
 import sys
+from functools import cache
 
 import pytest
 
@@ -37,14 +38,26 @@ def pytest_report_header(config):
 
 
 def pytest_ignore_collect(collection_path, config):
-    """Spare each worker of ``make test`` the import of the files that hold only system tests."""
-    is_short = config.option.markexpr == "not system and not soak"
-    if is_short and collection_path.match("test_*.py"):
-        return bool(_ONLY_SYSTEM.search(collection_path.read_bytes())) or None
+    """Spare each worker the import of the files that hold no test of its suite."""
+    if collection_path.match("test_*.py"):
+        if config.option.markexpr == "not system and not soak":
+            return bool(_ONLY_SYSTEM.search(collection_path.read_bytes())) or None
+        if config.option.markexpr == "system and not soak":
+            return not _names_system(collection_path) or None
     return None
 
 
+@cache
+def _names_system(path) -> bool:
+    return b"mark.system" in path.read_bytes()
+
+
 def pytest_itemcollected(item):
+    if item.get_closest_marker("system") and not _names_system(item.path):
+        raise pytest.UsageError(
+            f"{item.nodeid} gets its mark from another file, so make test-system would miss it. "
+            "Write pytest.mark.system in its own file."
+        )
     if item.get_closest_marker("soak") and "first_seed" not in item.fixturenames:
         raise pytest.UsageError(
             f"{item.nodeid} is marked soak, but does not use the fixture first_seed. "

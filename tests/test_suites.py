@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.suites import pytest_ignore_collect
+from tests.suites import pytest_ignore_collect, pytest_itemcollected
 from tests.testing.suites import run_suite
 
 TESTS = """
@@ -52,14 +52,22 @@ def test_only_a_system_test_may_skip_and_in_ci_only_for_a_listed_reason(tmp_path
         ("pytestmark = [a, pytest.mark.system('sh')]", "not system and not soak", True),
         ("pytestmark = pytest.mark.system", "system and not soak", False),
         ("pytestmark = pytest.mark.system", "", False),
+        ("pytestmark = pytest.mark.anyio", "system and not soak", True),
         ("class Test:\n    pytestmark = pytest.mark.system", "not system and not soak", False),
         ("pytestmark = pytest.mark.anyio\n@pytest.mark.system", "not system and not soak", False),
     ],
 )
-def test_the_short_suite_ignores_only_files_of_system_tests(tmp_path, line, expression, is_ignored):
+def test_a_suite_ignores_only_files_without_its_tests(tmp_path, line, expression, is_ignored):
     (path := tmp_path / "test_it.py").write_text(f"import pytest\n{line}\n")
     config = SimpleNamespace(option=SimpleNamespace(markexpr=expression))
     assert pytest_ignore_collect(path, config) is (is_ignored or None)
+
+
+def test_a_system_test_that_its_suite_would_miss_is_an_error(tmp_path):
+    (path := tmp_path / "test_it.py").write_text("from other import pytestmark")
+    item = SimpleNamespace(path=path, nodeid="it", get_closest_marker="system".__eq__)
+    with pytest.raises(pytest.UsageError, match="would miss it"):
+        pytest_itemcollected(item)
 
 
 @pytest.mark.system
