@@ -116,8 +116,8 @@ CLUSTER = {
 RAFT_BUILT_IN = {
     "confirms a read with a stale heartbeat": ("raft-reads", 6, "linearizable read"),
     "starts a lease at an unanswered heartbeat": ("raft-reads", 6, "linearizable read"),
-    "ignores clock drift in leases": ("raft-reads", 85, "linearizable read"),
-    "votes during a lease": ("raft-reads", 5, "linearizable read"),
+    "ignores clock drift in leases": ("raft-reads", 279, "linearizable read"),
+    "votes during a lease": ("raft-reads", 13, "linearizable read"),
     "accepts a stale ReadIndex reply": ("raft-reads", 56, "linearizable read"),
     "reads by lease after a transfer": ("raft-reads", 26, "linearizable read"),
     "never aborts a leadership transfer": ("raft-5", 2, "liveness"),
