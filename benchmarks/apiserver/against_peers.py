@@ -107,17 +107,17 @@ async def together(masters: int, directory: Path) -> AsyncIterator[list[int]]:
 
 @asynccontextmanager
 async def apart(masters: int, directory: Path) -> AsyncIterator[list[int]]:
-    program, ports = Path(sys.executable).with_name("kube-actors"), free_ports(2 * masters)
+    program, ports = Path(sys.executable), free_ports(2 * masters)
     names = [f"m{n + 1}" for n in range(masters)]
     for words in (["init", "pki"], ["issue", "pki", *names]):
-        await anyio.run_process([program, "pki", *words], cwd=directory)
+        await anyio.run_process([program, "-m", "kube_actors", "pki", *words], cwd=directory)
     join = " ".join(f"--join {name}=127.0.0.1:{ports.pop()}" for name in names)
     flags = (
         f"--name {name} --data-dir {name} --listen 127.0.0.1:{port}"
         for name, port in zip(names, ports, strict=True)
     )
     async with running(
-        directory, *((program, f"master {each} {join} --pki pki") for each in flags)
+        directory, *((program, f"-m kube_actors master {each} {join} --pki pki") for each in flags)
     ):
         await until_ready(partial(take_keys, directory / "m1/kubeconfig", directory), ports)
         yield ports

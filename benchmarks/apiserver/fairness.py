@@ -115,7 +115,7 @@ async def measure(seconds: float, greedy: int, seats: int, objects: int) -> dict
 
                 async def flood(what: str = what) -> None:
                     found[f"greedy {what}"] = await _client(
-                        port, "greedy", greedy, what, seconds * 3 + 2
+                        port, "greedy", greedy, what, seconds * 3 + min(2, seconds * 4)
                     )
 
                 began = answered[0]
@@ -142,7 +142,7 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--seats", type=int, default=0, help="of the server, 0 for its default")
     parser.add_argument("--objects", type=int, default=100, help="how many a list has")
     options = parser.parse_args(arguments)
-    seconds = 0.3 if options.smoke else options.seconds
+    seconds = 0.1 if options.smoke else options.seconds
     greedy = 20 if options.smoke else options.greedy
     found = anyio.run(measure, seconds, greedy, options.seats, options.objects)
     rows = [Row("modest client alone", found["alone"][0], "gets/s")]

@@ -90,10 +90,8 @@ def main() -> None:
     parser.add_argument("--backend", choices=["asyncio", "trio"], default="asyncio")
     options = parser.parse_args()
     if options.smoke:
-        options.replicas, options.nodes = 20, 5
+        options.replicas, options.nodes = 6, 2
     rows = anyio.run(measure, options.replicas, options.nodes, backend=options.backend)
-    if options.smoke:
-        rows = [Row(row.what, row.value, row.unit) for row in rows]
     workload = f"3 masters in memory, {options.backend}"
     publish("deployment_scale", workload, rows, as_json=options.json)
 

@@ -123,7 +123,8 @@ def main() -> None:
     seeds, boots = (1, 1) if options.smoke else (200, 15)
     seconds, sizes = zip(*(anyio.run(cluster) for _ in range(boots)), strict=True)
     program = Program(FOLDER / "kopf_twice.py", {"MENDED": "1"})
-    test = OperatorTest(program, setup=FOLDER / "setup.yaml", steps=[FOLDER / "resize.yaml"])
+    steps, schedules = [FOLDER / "resize.yaml"], 1 if options.smoke else 5
+    test = OperatorTest(program, setup=FOLDER / "setup.yaml", steps=steps, schedules=schedules)
     began = time.perf_counter()
     verdict = search(test, seeds=range(seeds), jobs=2)
     took_s = time.perf_counter() - began

@@ -25,7 +25,7 @@ TUTORIALS = (
     "lab.md",
 )
 """The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""
-_PATH = (str(Path(sys.executable).parent), *SEARCH_PATH)
+PATH = (str(Path(sys.executable).parent), *SEARCH_PATH)
 _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 _NOTE = re.compile(r"|exit \d+|parse; .+")
 _SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")
@@ -82,7 +82,7 @@ class Terminal:
     """A shell in a directory that has only the files which ``blocks`` show."""
 
     def __init__(
-        self, directory: Path, blocks: list[Block], kubeconfig: Path, path: Sequence[str] = _PATH
+        self, directory: Path, blocks: list[Block], kubeconfig: Path, path: Sequence[str]
     ) -> None:
         directory.mkdir(exist_ok=True)
         for block in blocks:

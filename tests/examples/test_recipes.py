@@ -11,7 +11,8 @@ import click
 import pytest
 
 from kube_actors.cli import main
-from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks, shows
+from tests.examples.manual import PATH, TUTORIALS, Block, Terminal, read_blocks, shows
+from tests.examples.preloaded import preloaded_programs
 
 BLOCKS = read_blocks()
 PYTHON = [each for each in BLOCKS if each.language == "python"]
@@ -21,12 +22,6 @@ IMPORTED = {"badges.py"}
 """Files that another example runs."""
 OWN_CLUSTER = {"faults.md"}
 """Pages that would disturb the cluster which the others share."""
-RUN_PROGRAMS = """
-import contextlib, pathlib, runpy, sys
-for path in map(pathlib.Path, sys.argv[1:]):
-    with contextlib.chdir(path.parent):
-        runpy.run_path(path.name, run_name="__main__")
-"""
 
 
 def parse(arguments: list[str]) -> None:
@@ -49,16 +44,30 @@ def blocks_of(page: str) -> list[Block]:
     return [block for block in GUIDES if block.page == page]
 
 
+def unnamed_files(page: str) -> list[str]:
+    """Return a page's Python files, except those that its commands or other files run."""
+    blocks = [block for block in blocks_of(page) if block.runs]
+    commands = {command for block in blocks for command, _ in block.commands}
+    names = [block.file for block in blocks if block in PYTHON and block.file]
+    return [name for name in names if name not in IMPORTED and f"python {name}" not in commands]
+
+
+@pytest.fixture(scope="module")
+def path() -> Iterator[list[str]]:
+    with preloaded_programs() as directory:
+        yield [str(directory), *PATH]
+
+
 @contextmanager
-def running_cluster(directory: Path) -> Iterator[Path]:
-    with closing(Terminal(directory, [], directory / "shared")) as terminal:
+def running_cluster(directory: Path, path: list[str]) -> Iterator[Path]:
+    with closing(Terminal(directory, [], directory / "shared", path)) as terminal:
         terminal.run("kube-actors up --runtime simulated --kubeconfig shared", [])
         yield directory / "shared"
 
 
 @pytest.fixture(scope="module")
-def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    with running_cluster(tmp_path_factory.mktemp("manual")) as kubeconfig:
+def shared_cluster(tmp_path_factory: pytest.TempPathFactory, path: list[str]) -> Iterator[Path]:
+    with running_cluster(tmp_path_factory.mktemp("manual"), path) as kubeconfig:
         yield kubeconfig
 
 
@@ -86,29 +95,25 @@ def test_no_block_escapes_these_tests() -> None:
     assert [each for each in PYTHON if not each.file and each.runs] == []
     files = [(block.page, block.file) for block in BLOCKS if block.file]
     assert len(files) == len(set(files))
+    assert unnamed_files("pytest.md")
     for block in PYTHON:
         compile(block.text, block.page, "exec")
 
 
 @pytest.mark.real_time
 @pytest.mark.system
-def test_every_python_file_runs(tmp_path: Path) -> None:
-    files = [block for block in GUIDES if block in PYTHON and block.runs]
-    programs = []
-    for page in sorted({block.page for block in files}):
-        names = [block.file for block in files if block.page == page and block.file]
-        tests = [name for name in names if name.startswith("test_")]
-        programs += [f"{page}/{name}" for name in names if name not in {*tests, *IMPORTED}]
-        with closing(Terminal(tmp_path / page, blocks_of(page), Path(os.devnull))) as terminal:
-            for block in blocks_of(page):
-                if re.fullmatch(r"\$ kube-actors examples .*\n", block.text):
-                    terminal.follow(block)
-            if tests:
-                terminal.run(shlex.join(["python", "-m", "pytest", *tests]), [])
-    assert 0 < len(programs) < len(files)
-    # One interpreter runs all programs: importing the package costs more than most of them.
-    with closing(Terminal(tmp_path, [], Path(os.devnull))) as terminal:
-        terminal.run(shlex.join(["python", "-c", RUN_PROGRAMS, *programs]), [])
+@pytest.mark.parametrize("page", sorted(filter(unnamed_files, {each.page for each in PYTHON})))
+def test_every_python_file_runs(page: str, tmp_path: Path, path: list[str]) -> None:
+    names = unnamed_files(page)
+    with closing(Terminal(tmp_path, blocks_of(page), Path(os.devnull), path)) as terminal:
+        for block in blocks_of(page):
+            if re.fullmatch(r"\$ kube-actors examples .*\n", block.text):
+                terminal.follow(block)
+        if tests := [name for name in names if name.startswith("test_")]:
+            terminal.run(shlex.join(["python", "-m", "pytest", *tests]), [])
+        for name in names:
+            if name not in tests:
+                terminal.run(f"python {name}", [])
 
 
 @pytest.mark.system("kubectl", "helm", "etcdctl", "curl")
@@ -116,14 +121,16 @@ def test_every_python_file_runs(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "page", sorted({each.page for each in GUIDES if each.commands and each.runs})
 )
-def test_a_page_runs_from_top_to_bottom(page: str, tmp_path: Path, shared_cluster: Path) -> None:
+def test_a_page_runs_from_top_to_bottom(
+    page: str, tmp_path: Path, shared_cluster: Path, path: list[str]
+) -> None:
     blocks = [block for block in blocks_of(page) if block.runs]
     with ExitStack() as stack:
         kubeconfig = shared_cluster
         if page in OWN_CLUSTER:
-            kubeconfig = stack.enter_context(running_cluster(tmp_path))
+            kubeconfig = stack.enter_context(running_cluster(tmp_path, path))
         terminal = stack.enter_context(
-            closing(Terminal(tmp_path / page, blocks_of(page), kubeconfig))
+            closing(Terminal(tmp_path / page, blocks_of(page), kubeconfig, path))
         )
         for block in blocks:
             terminal.follow(block)
