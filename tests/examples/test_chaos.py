@@ -27,6 +27,8 @@ OUTPUT = {
 def test_the_broken_version_fails_and_the_fixed_one_passes(name, monkeypatch):
     monkeypatch.chdir(FOLDER)
     command = COMMANDS[name].removeprefix("kube-actors ") + " --masters 1 --no-shrink"
+    if "--probe" in command:  # A program serves each of these requests.
+        command += " --rate 2"
     broken = CliRunner().invoke(main, shlex.split(command))
     assert broken.exit_code == 1, broken.output
     assert OUTPUT[name] in " ".join(broken.output.split()), broken.output

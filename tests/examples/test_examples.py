@@ -13,6 +13,8 @@ SAYS = {
     "asgi_mount.py": ["my application", "403", '"kind":"Namespace"'],
 }
 """The programs, and what each must say; they take the event loop's name."""
+TESTS = {"chaos_test.py": 2, "lost_answer_test.py": 4, "operator_test.py": 2}
+"""The test files, and the number of cases in each."""
 
 
 def run(*command: str) -> str:
@@ -37,27 +39,13 @@ def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
 
 
 @pytest.mark.system
-def test_the_chaos_test_passes_on_both_loops() -> None:
-    said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "chaos_test.py"))
-    assert "2 passed" in said
-
-
-@pytest.mark.system
-def test_an_outage_tells_two_operators_apart() -> None:
-    said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "operator_test.py"))
-    assert "2 passed" in said
-
-
-@pytest.mark.system
-def test_a_lost_answer_tells_two_operators_apart() -> None:
-    said = run(
-        "-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "lost_answer_test.py")
-    )
-    assert "4 passed" in said
+def test_the_examples_that_are_tests_pass() -> None:
+    said = run("-m", "pytest", "-rp", "-p", "no:cacheprovider", *(f"examples/{n}" for n in TESTS))
+    assert {name: said.count(f"PASSED examples/{name}::") for name in TESTS} == TESTS
 
 
 def test_no_example_is_forgotten() -> None:
-    told = {*SAYS, "chaos_test.py", "lost_answer_test.py", "operator_test.py"}
+    told = {*SAYS, *TESTS}
     told.add("gang_scheduler.py")  # tests/plugins/test_reserve_and_permit.py runs it.
     told.add("workers.py")  # test_workers.py runs it.
     assert {path.name for path in EXAMPLES.glob("*.py")} == told
