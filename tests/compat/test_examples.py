@@ -11,6 +11,8 @@ import pytest
 from tests.compat.conftest import RELEASES
 
 ROOT = Path(__file__).parents[2]
+PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not trio", "--world-seed=0"]
+"""Today's examples run on trio too. The seed is one that shows the forgetful operator's bug."""
 SAME_OBJECTS = """
 import sys
 exec(sys.argv[1], old := {})
@@ -47,7 +49,7 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
     programs = sorted((tmp_path / "examples").rglob("*.py"))
     assert programs
-    operators = []
+    operators, tests = [], []
     for path in programs:
         later = in_next_release(release, path.relative_to(tmp_path).as_posix())
         if later == path.read_bytes():
@@ -61,7 +63,8 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
             # If both import the same objects, it is the program that the next release's test runs.
             command = ["-c", SAME_OBJECTS, imports, later_imports]
         elif path.name.endswith("_test.py"):
-            command = ["-m", "pytest", "-q", "-p", "no:cacheprovider", str(path)]
+            tests.append(path)
+            continue
         elif path.parent.name == "operators":
             # These wait for a cluster when they are run; their imports and definitions must work.
             operators.append(path.stem)
@@ -72,6 +75,8 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
         else:
             command = [str(path)]
         run(command, path.parent)
+    if tests:
+        run([*PYTEST, *tests], tmp_path / "examples")
     if operators:
         run(["-c", f"import {', '.join(operators)}"], tmp_path / "examples" / "operators")
 

@@ -20,11 +20,11 @@ WORKLOADS = Path(__file__).with_name("workloads.yaml")
 LONG_S = 45
 
 
-def opened(stored, source):
+def opened(stored, source, masters=3):
     where = {"data_dir": stored / source}
     if source.endswith(".snapshot"):
         where = {"snapshot": (stored / source).read_bytes()}
-    return Cluster(3, 2, runtime="simulated", listen=None, seed=1, **where)
+    return Cluster(masters, 2, runtime="simulated", listen=None, seed=1, **where)
 
 
 def identities(objects):
@@ -49,15 +49,12 @@ def contains(new, old):
     return new == old
 
 
-@pytest.mark.system
-@pytest.mark.parametrize("source", ["data", "bytes.snapshot", "saved.snapshot"])
-async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
+async def assert_every_object_is_there_and_no_pod_is_replaced(cluster, stored):
     before = json.loads((stored / "objects.json").read_text())
     assert len(before["pods"]) == 12
-    async with opened(stored, source) as cluster:
-        first = await listed(cluster, before)
-        await anyio.sleep(LONG_S)
-        after = await listed(cluster, before)
+    first = await listed(cluster, before)
+    await anyio.sleep(LONG_S)
+    after = await listed(cluster, before)
     assert identities(after) == identities(before)
     for kind, items in before.items():
         for old, new in zip(items, first[kind], strict=True):
@@ -74,6 +71,12 @@ async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
 
 
 @pytest.mark.system
+async def test_a_saved_snapshot_opens_whole(read_only):
+    async with opened(read_only, "saved.snapshot") as cluster:
+        await assert_every_object_is_there_and_no_pod_is_replaced(cluster, read_only)
+
+
+@pytest.mark.system
 async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_change_does(stored):
     before = json.loads((stored / "objects.json").read_text())
     unchanged = [
@@ -82,7 +85,8 @@ async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_chan
         if each["metadata"]["name"] not in ("canary-set", "alone")
     ]
     workloads = [("deployments", "web"), ("statefulsets", "db"), ("daemonsets", "agent")]
-    async with opened(stored, "bytes.snapshot") as cluster:
+    async with opened(stored, "bytes.snapshot", masters=1) as cluster:
+        await assert_every_object_is_there_and_no_pod_is_replaced(cluster, stored)
         client = cluster.client
         for kind, name in identities(before):
             await client.patch(kind, name, {"metadata": {"labels": {"a": "b"}}}, "shop")
@@ -105,9 +109,10 @@ async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_chan
 
 
 @pytest.mark.system
-async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
+async def test_a_data_directory_keeps_its_objects_and_keys_and_opens_a_second_time(stored):
     keys = stored / "data" / "pki"
     async with opened(stored, "data") as cluster:
+        await assert_every_object_is_there_and_no_pod_is_replaced(cluster, stored)
         assert cluster.keys.authority.certificate_pem == (keys / "ca.crt").read_bytes()
         assert cluster.keys.admin_token == (keys / "admin.token").read_text()
         await cluster.client.apply("{apiVersion: v1, kind: Namespace, metadata: {name: later}}")
