@@ -19,6 +19,7 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, run_once, search, write_report
+from tests.operators.clusters import without_workloads
 from tests.operators.corpus import RESIZE, SETUP
 
 Reconcile = Callable[[Client, Object], Awaitable[object]]
@@ -61,6 +62,7 @@ def verdict_on(main: Any, **options: Any) -> Verdict:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         stamped = child(database, f"size-{database['spec']['size']}", "Secret")
@@ -75,6 +77,7 @@ def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         await client.apply(child(database, f"part-{uuid.uuid4().hex[:6]}"))
@@ -97,6 +100,7 @@ def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         orphan = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kept"}}
@@ -113,6 +117,7 @@ def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> 
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
     async def main() -> None:
         async with connect() as client:
@@ -130,6 +135,7 @@ def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_race_is_reported_without_blaming_a_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         async def claim(owner: str) -> None:
@@ -146,6 +152,7 @@ def test_race_is_reported_without_blaming_a_fault() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])
@@ -160,6 +167,7 @@ def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -
 
 @pytest.mark.system
 @pytest.mark.parametrize("leaks", [False, True])
+@pytest.mark.usefixtures("no_workloads")
 def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> None:
     def orphan(name: str) -> Object:
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
@@ -180,6 +188,7 @@ def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> 
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
     due_s = inf
 
@@ -224,6 +233,7 @@ def test_unschedulable_pod_from_the_setup_causes_no_goal_warning() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
@@ -232,6 +242,7 @@ def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     verdict = verdict_on(polling(lambda client, database: asyncio.sleep(0)), settle_s=3)
     assert verdict.findings == []
@@ -239,6 +250,7 @@ def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_search_injects_faults_even_after_fault_free_findings() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         with suppress(StatusError):
@@ -283,7 +295,8 @@ async def two_bugs() -> None:
 @pytest.fixture(scope="module")
 def two_findings() -> Verdict:
     faults = ("kill:operator", "crash-before", "api-status:500")
-    return verdict_on(two_bugs, explore=True, faults=faults, quiet_s=1)
+    with without_workloads():
+        return verdict_on(two_bugs, explore=True, faults=faults, quiet_s=1)
 
 
 @pytest.mark.system

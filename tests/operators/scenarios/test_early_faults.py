@@ -15,7 +15,7 @@ from kube_actors.operators.scenarios import campaign
 from tests.operators.corpus import SETUP
 from tests.operators.test_verdicts import Reconcile, child, polling
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("no_workloads")]
 
 
 def databases(reconcile: Reconcile, **options: Any) -> OperatorTest:

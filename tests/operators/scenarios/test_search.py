@@ -44,6 +44,7 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_recreating_applies_the_examples_other_objects_again() -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
     scenarios = list_scenarios(widgets(example=[secret, widget(size=3)]))
@@ -56,6 +57,7 @@ def test_recreating_applies_the_examples_other_objects_again() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_removed_field_that_stays_violates_path_independence() -> None:
     test = widgets("keeps-fields")
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)
@@ -70,6 +72,7 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     ("bug", "counts"),
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_ignored_update_is_a_finding_unless_all_are_ignored_or_a_server_is_needed(
     bug: str, counts: Any
 ) -> None:
@@ -118,6 +121,7 @@ async def repaint(spec, **_):
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(folder: Path) -> None:
     (folder / "o.py").write_text(HANDLERS)
     example = widget(size=3, colour="red")
@@ -145,6 +149,7 @@ async def stop(spec, **_):
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
     folder: Path,
 ) -> None:
@@ -159,6 +164,7 @@ def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
 
 @pytest.mark.system
 @pytest.mark.parametrize(("bug", "found"), [("gives-up", 1), ("", 0)])
+@pytest.mark.usefixtures("no_workloads")
 def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="rollback:*", with_faults=False)
@@ -167,6 +173,7 @@ def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> None:
     verdict = search_scenarios(widgets("adopts-late"), scenarios="delete-mid-*", findings_max=1)
     (finding,) = verdict.findings
@@ -177,6 +184,7 @@ def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> Non
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
     progress_calls: list[Any] = []
     verdict = search_scenarios(
@@ -191,6 +199,7 @@ def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_correct_operator_passes_every_scenario_with_faults() -> None:
     verdict = search_scenarios(widgets(), time_s=3000, budget=80)
     assert (verdict.findings, verdict.warnings, verdict.runs) == ([], [], 80)
@@ -209,6 +218,7 @@ async def dial(**_):
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_update_blocked_by_an_unreachable_server_is_only_a_warning(folder):
     (folder / "o.py").write_text(OFFLINE)
     program = Program(folder / "o.py")
