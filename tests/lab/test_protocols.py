@@ -4,7 +4,7 @@ import pytest
 
 from kube_actors.consensus.loader import SHIPPED
 from kube_actors.lab import Setup, Stepper, load_protocol, random_schedule, run_seeds, simulate
-from kube_actors.lab.randomized import Counterexample
+from kube_actors.lab.randomized import Counterexample, campaign
 
 CORRECT = ["abd", "epaxos", "multi-paxos", "raft", "viewstamped"]
 FIRST_SEED = {
@@ -42,6 +42,12 @@ def violated(name: str, seed: int, nodes: int = 3, **options: object) -> str | N
     return outcome.violation and outcome.violation.invariant
 
 
+@pytest.fixture
+def unaudited(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Spare a campaign the two slow repetitions of its first seed, which check determinism."""
+    monkeypatch.setattr(campaign, "check_determinism", lambda *_: None)
+
+
 def test_every_shipped_protocol_is_tested() -> None:
     assert {*CORRECT, *FIRST_SEED} == set(SHIPPED)
     assert CAMPAIGN_SEED.keys() == FIRST_SEED.keys()
@@ -72,6 +78,7 @@ def assert_replays(finding: Counterexample) -> None:
         for name in CAMPAIGN_SEED
     ],
 )
+@pytest.mark.usefixtures("unaudited")
 def test_finding_replays_in_the_stepper(name: str) -> None:
     finding = run_seeds(load_protocol(name), [CAMPAIGN_SEED[name]], shrink_s=0.5).finding
     assert finding is not None, (
@@ -120,15 +127,24 @@ def assert_survives(name: str, nodes: int, seeds: range) -> None:
 @pytest.mark.system
 @pytest.mark.parametrize("nodes", [1, 2, 3, 5])
 @pytest.mark.parametrize("name", CORRECT)
-def test_correct_protocol_survives_a_campaign(name: str, nodes: int) -> None:
+def test_correct_protocol_survives_a_campaign(
+    name: str, nodes: int, request: pytest.FixtureRequest
+) -> None:
+    if nodes != 3:
+        request.getfixturevalue("unaudited")
     # Viewstamped Replication keeps nothing on disk, so the faults of some seeds stall it.
     assert_survives(name, nodes, range(10 if name == "viewstamped" else 2))
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("name", [name for name in CAMPAIGN_SEED if name.split("/")[0] in CORRECT])
-def test_correct_protocol_survives_the_campaign_seed_of_its_mutant(name: str) -> None:
-    assert run_seeds(load_protocol(name.split("/")[0]), [CAMPAIGN_SEED[name]]).finding is None
+@pytest.mark.usefixtures("unaudited")
+@pytest.mark.parametrize(
+    "name", sorted({name.split("/")[0] for name in CAMPAIGN_SEED} & {*CORRECT})
+)
+def test_correct_protocol_survives_the_campaign_seeds_of_its_mutants(name: str) -> None:
+    seeds = {seed for mutant, seed in CAMPAIGN_SEED.items() if mutant.startswith(f"{name}/")}
+    summary = run_seeds(load_protocol(name), sorted(seeds))
+    assert (summary.finding, summary.seeds) == (None, len(seeds))
 
 
 @pytest.mark.soak
