@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.test_structure import statements
+
 pytestmark = pytest.mark.system
 
 ROOT = Path(__file__).parent.parent
@@ -208,7 +210,7 @@ def real_sleeps(tree: ast.Module) -> list[tuple[int, str]]:
     """
     renamed = {
         alias.asname or alias.name: f"{node.module}.{alias.name}"
-        for node in nodes(tree)
+        for node in statements(tree)
         if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
@@ -227,7 +229,7 @@ def _on_the_machines_clock(tree: ast.Module) -> list[Function | ast.stmt]:
         targets = [dotted(each) for each in getattr(node, "targets", ())]
         if isinstance(node, ast.Assign) and targets == ["pytestmark"] and _is_marked(node.value):
             return list(tree.body)
-    functions = [node for node in nodes(tree) if isinstance(node, Function)]
+    functions = [node for node in statements(tree) if isinstance(node, Function)]
     reached = [each for each in functions if any(_is_marked(mark) for mark in each.decorator_list)]
     for function in reached:
         named = {
@@ -248,7 +250,7 @@ def _is_marked(mark: ast.expr) -> bool:
 def imports_random(tree: ast.Module) -> bool:
     return any(
         alias.name == "random"
-        for node in nodes(tree)
+        for node in statements(tree)
         if isinstance(node, ast.Import)
         for alias in node.names
     )
@@ -258,7 +260,7 @@ def test_no_function_is_longer_than_a_page() -> None:
     long = [
         f"{relative(path)}:{node.lineno} {node.name} {node.end_lineno - node.lineno + 1} lines"
         for path in (*LIBRARY, *TESTS, *OTHERS)
-        for node in nodes(parsed(path))
+        for node in statements(parsed(path))
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         and node.end_lineno is not None
         and node.end_lineno - node.lineno + 1 > FUNCTION_LINES_MAX
@@ -306,7 +308,7 @@ def test_the_list_of_exceptions_names_only_what_is_used() -> None:
 def imported(tree: ast.Module) -> set[str]:
     """Return the packages from which a module imports, the first part of each name."""
     found = set()
-    for node in nodes(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             found |= {alias.name.partition(".")[0] for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -337,6 +339,7 @@ def test_no_test_sleeps_on_the_machines_clock() -> None:
     sleeping = [
         f"{relative(path)}:{line} {name}"
         for path in TESTS
+        if b"sleep" in path.read_bytes()
         for line, name in real_sleeps(parsed(path))
         if name not in SLEEPING.get(relative(path), set())
     ]

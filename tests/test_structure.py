@@ -77,11 +77,20 @@ def bound(tree: ast.Module, modules: Iterable[str]) -> set[str]:
     return names
 
 
+def statements(tree: ast.AST) -> list[ast.AST]:
+    """List the statements at any depth; unlike ``ast.walk``, skip the many expressions."""
+    found = [tree]
+    for node in found:
+        for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+            found += getattr(node, block, ())
+    return found
+
+
 def imports(
     name: str, modules: Modules, exports: Mapping[str, set[str]]
 ) -> Iterator[tuple[str, str]]:
     """Yield what a module imports of ours: the module, and the name taken from it ("": itself)."""
-    for node in ast.walk(modules[name]):
+    for node in statements(modules[name]):
         if isinstance(node, ast.Import):
             for alias in node.names:
                 if alias.name in modules:
