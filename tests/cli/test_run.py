@@ -7,7 +7,9 @@ import sys
 
 import psutil
 import pytest
+from click.testing import CliRunner
 
+from kube_actors.cli import main
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
 from tests.programs import KUBECTL
 
@@ -45,13 +47,12 @@ def test_command_gets_the_cluster_and_its_streams_and_leaves_nothing(tmp_path, b
     [
         (["no-such-program"], 127, "was not found"),
         ([__file__], 126, "is not executable"),
-        (["sh", "-c", "kill -PIPE $$"], 128 + signal.SIGPIPE, ""),
         ([], 2, "Missing argument"),
     ],
 )
 def test_exit_codes_are_those_of_a_shell(command, code, message):
-    done = run(*SIMULATED, "--", *command)
-    assert done.returncode == code
+    done = CliRunner().invoke(main, ["run", *SIMULATED, "--", *command])
+    assert done.exit_code == code
     assert message in done.stderr
 
 
@@ -160,7 +161,9 @@ def test_pods_run_without_namespaces_only_when_asked(tmp_path):
     assert "ports): the data directory was made with it" in run(*durable, prefix=offline()).stderr
 
 
-def test_a_python_without_flock_does_not_sweep_a_running_cluster(tmp_path):
+@pytest.fixture(scope="module")
+def sweeper(tmp_path_factory):
+    """The result of a command that sweeps without flock, and then dies of SIGPIPE."""
     sweep = """
 import os, sys
 from kube_actors.host import locks
@@ -169,5 +172,14 @@ from kube_actors.cluster import sweep_scratch
 sweep_scratch()
 print(os.path.exists(os.environ["KUBECONFIG"]))
 """
-    done = run(*SIMULATED, sys.executable, "-c", sweep, env={**os.environ, "TMPDIR": str(tmp_path)})
-    assert done.stdout == "True\n", done.stderr
+    environment = {**os.environ, "TMPDIR": str(tmp_path_factory.mktemp("scratch"))}
+    script = '"$0" -c "$1"; kill -PIPE $$'
+    return run(*SIMULATED, "sh", "-c", script, sys.executable, sweep, env=environment)
+
+
+def test_a_python_without_flock_does_not_sweep_a_running_cluster(sweeper):
+    assert sweeper.stdout == "True\n", sweeper.stderr
+
+
+def test_the_exit_code_after_a_signal_is_that_of_a_shell(sweeper):
+    assert sweeper.returncode == 128 + signal.SIGPIPE
