@@ -126,16 +126,9 @@ async def compare_resets_with_a_new_cluster(kept, seeds):
 
 @pytest.mark.system
 @pytest.mark.anyio
-@pytest.mark.parametrize(
-    ("kept", "seeds"),
-    [
-        pytest.param(APPLICATION[:3], [0], id="one mess"),
-        pytest.param([], [0, 33], marks=pytest.mark.system, id="empty"),
-        pytest.param(APPLICATION[:3], [0, 33], marks=pytest.mark.system, id="kept"),
-    ],
-)
-async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
-    await compare_resets_with_a_new_cluster(kept, seeds)
+@pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
+async def test_a_reset_cluster_behaves_like_a_new_one(kept):
+    await compare_resets_with_a_new_cluster(kept, [0, 33])
 
 
 @pytest.mark.soak
