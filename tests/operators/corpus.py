@@ -19,3 +19,10 @@ def example_test(name: str, *, fixed: bool = False, **options: Any) -> OperatorT
     program = Program(FOLDER / f"{name}.py", {"MENDED": "1" if fixed else ""})
     scenario = {"setup": SETUP, "steps": SCENARIOS.get(name, (RESIZE,)), "schedules": 1}
     return OperatorTest(program, **scenario | options)
+
+
+def short_test(name: str, **options: Any) -> OperatorTest:
+    """Return an example's test that does not wait for late writes or a long back-off."""
+    test = example_test(name, **{"settle_s": 10} | options)
+    test.operator.linger_s = 0
+    return test

@@ -90,6 +90,7 @@ def test_accepted_file_keeps_comments_on_append_and_reports_a_malformed_line(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_the_command_passes_once_its_finding_is_accepted(tmp_path: Path) -> None:
     words = ["test", "--python", str(FOLDER / "swallowed_conflict.py"), "--setup", str(SETUP)]
     words += ["--step", str(RESIZE), "--settle=3", "--schedules=1", "--jobs=1", "--point=4"]

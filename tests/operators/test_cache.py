@@ -79,6 +79,7 @@ def test_cache_ranks_failed_runs_first_and_others_by_run_count(tmp_path: Path) -
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_search_resumes_from_the_cache_unless_the_operator_behaves_differently(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

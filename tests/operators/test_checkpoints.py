@@ -21,6 +21,7 @@ from kube_actors.operators import (
     OperatorTest,
     Program,
     Record,
+    Verdict,
     checkpoints,
     read_deployment,
     run_once,
@@ -31,6 +32,7 @@ from kube_actors.operators.checkpoints import Checkpoints, can_fork, worthwhile_
 from kube_actors.operators.definition import variant
 from tests.operators import widgets
 from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test
+from tests.operators.scripts import ORDER, script
 
 pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="runs are forked only on Linux"),
@@ -73,8 +75,17 @@ def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 def write_operator(folder: Path, start: str = "", reconcile: str = "") -> OperatorTest:
     (folder / "o.py").write_text(OPERATOR.format(start=start, reconcile=reconcile))
     program = Program(folder / "o.py", {"PYTHONPATH": str(FOLDER)})
+    program.linger_s = 0
     options: Any = {"schedules": 1, "settle_s": 10, "without": ["idempotent"]}
     return OperatorTest(program, setup=SETUP, steps=[RESIZE], **options)
+
+
+def run_forked(test: OperatorTest, verdict: Verdict, planned: Any) -> tuple[list[Record], set[int]]:
+    """Return the records of forked runs with the planned faults, and the checkpoints that held."""
+    arguments = verdict.fault_free, verdict.mask
+    with Checkpoints(test, *arguments, worthwhile_steps(planned)) as forks:
+        records = [forks.run(test, 0, faults, *arguments) for faults in planned]
+        return records, forks._controls.keys() - forks._failed
 
 
 def run_forked_and_from_boot(
@@ -87,10 +98,8 @@ def run_forked_and_from_boot(
     verdict = search(test)
     if callable(planned):
         planned = [[point] for point in planned(verdict.possible)]
+    records, usable = run_forked(test, verdict, planned)
     arguments = verdict.fault_free, verdict.mask
-    with Checkpoints(test, *arguments, worthwhile_steps(planned)) as forks:
-        records = [forks.run(test, 0, faults, *arguments) for faults in planned]
-        usable = forks._controls.keys() - forks._failed
     return records, [run_once(test, 0, faults, *arguments) for faults in planned], usable
 
 
@@ -127,8 +136,11 @@ def test_forked_runs_at_new_points_equal_the_runs_from_boot(
 
 
 def with_webhooks(masters: int) -> OperatorTest:
+    program = Program(widgets.OPERATOR)
+    program.linger_s = 4
     return OperatorTest(
-        Program(widgets.OPERATOR),
+        program,
+        settle_s=15,
         deployment=read_deployment(widgets.manifests(), namespace="ops"),
         steps=[widgets.widget(size=3), widgets.widget(size=5)],
         faults=["crash-after", "kill"],
@@ -162,6 +174,7 @@ def test_forked_runs_with_webhooks_at_new_points_equal_the_runs_from_boot(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object]) -> None:
     reconcile = (
         "path = tempfile.gettempdir() + '/seen'; open(path, 'ab', 0).write(b'x'); "
@@ -183,18 +196,19 @@ def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object
     ],
     ids=["does not repeat itself", "has restarted"],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
     folder: Path, from_boot: list[object], start: str, reconcile: str
 ) -> None:
-    records, _, usable = run_forked_and_from_boot(
-        write_operator(folder, start, reconcile), AT_STEP_2
-    )
+    test = write_operator(folder, start, reconcile)
+    records, usable = run_forked(test, search(test), AT_STEP_2)
     assert (usable, from_boot) == ({0}, [])
     assert all(record.happened for record in records)
 
 
 @pytest.mark.system
-def test_run_with_other_steps_is_forked_but_one_with_another_seed_is_not(
+@pytest.mark.usefixtures("no_workloads")
+def test_run_with_other_steps_is_forked_but_not_with_another_seed_or_a_dead_checkpoint(
     folder: Path, from_boot: list[object]
 ) -> None:
     test = write_operator(folder)
@@ -209,32 +223,25 @@ def test_run_with_other_steps_is_forked_but_one_with_another_seed_is_not(
         forked_record = forks.run(other, 0, faults, None, mask, timing=timing)
         assert not from_boot
         assert forks.run(test, 1, faults, record, mask).seed == len(from_boot) == 1
+        first = forks.run(test, 0, faults, record, mask)
+        os.killpg(forks._pid, signal.SIGKILL)
+        assert forks.run(test, 0, faults, record, mask) == first
+    assert len(from_boot) == 2
+    assert not forks._directory.exists()
     assert forked_record == run_once(other, 0, faults, None, mask, timing=timing)
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_generated_scenarios_are_forked(folder: Path, from_boot: list[object]) -> None:
-    test = OperatorTest(write_operator(folder).operator, setup=SETUP, example=RESIZE, schedules=1)
+    operator = write_operator(folder).operator
+    test = OperatorTest(operator, setup=SETUP, example=RESIZE, schedules=1)
     verdict = search_scenarios(test, scenarios="delete", budget=2)
     assert (verdict.runs, verdict.missed, from_boot) == (2, 0, [])
 
 
 @pytest.mark.system
-def test_runs_fall_back_to_booting_if_the_checkpoint_process_dies(
-    folder: Path, from_boot: list[object]
-) -> None:
-    test = write_operator(folder)
-    verdict = search(test)
-    arguments = AT_STEP_2[0], verdict.fault_free, verdict.mask
-    with Checkpoints(test, *arguments[1:], [2]) as forks:
-        first = forks.run(test, 0, *arguments)
-        os.killpg(forks._pid, signal.SIGKILL)
-        assert forks.run(test, 0, *arguments) == first
-    assert len(from_boot) == 1
-    assert not forks._directory.exists()
-
-
-@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_unsupported_call_in_a_forked_run_is_reported_with_its_line(
     folder: Path, from_boot: list[object]
 ) -> None:
@@ -294,14 +301,20 @@ def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     stuck = tmp_path / "stuck"
     os.mkfifo(stuck)
     notify = f"open({str(stuck)!r}, 'w').write(tempfile.gettempdir())"
-    write_operator(tmp_path, f"if {RESTARTED}: {notify}; os.read(os.pipe()[0], 1)")
+    main = f"""
+    import tempfile
+    if {RESTARTED}: {notify}; os.read(os.pipe()[0], 1)
+    any(polls()), api(MAPS, dict(metadata=dict(name="done"))), time.sleep(999)
+    """
+    script(tmp_path, main)
+    (tmp_path / "order.yaml").write_text(ORDER)
     temporary = tmp_path / "tmp"
     temporary.mkdir()
-    path = os.pathsep.join(map(str, (FOLDER, FOLDER.parents[1])))
+    path = str(FOLDER.parents[1])
     env = os.environ | {"TMPDIR": str(temporary), "PYTHONPATH": path, "PYTHON_MARK": str(tmp_path)}
-    options = f"--setup {SETUP} --step {RESIZE} --explore --without idempotent --schedules 1"
-    command = [sys.executable, "-m", "kube_actors", "test", "--python", str(tmp_path / "o.py")]
-    command += [*options.split(), f"--jobs={jobs}"]
+    options = "--explore --without idempotent --without no-leak --schedules 1 --settle 5"
+    command = [sys.executable, "-m", "kube_actors", "test", "--python", str(tmp_path / "main.py")]
+    command += [*options.split(), f"--step={tmp_path}/order.yaml", f"--jobs={jobs}"]
     with subprocess.Popen(command, env=env, start_new_session=True) as child:
         # The files of a forked run are one level deeper than those of a run from boot.
         assert len(Path(stuck.read_text()).relative_to(temporary).parts) == 3

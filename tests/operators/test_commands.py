@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from kube_actors.operators import Command, OperatorBroken, OperatorTest, run_once
-from tests.cluster.test_up import kube_actors
+from tests.cluster.test_up import invoke, kube_actors
 from tests.operators.corpus import FOLDER, SETUP
 from tests.programs import KUBECTL
 
@@ -79,6 +79,7 @@ def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: P
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_path: Path) -> None:
     (tmp_path / "backups").mkdir()
     (tmp_path / "backups" / "__init__.py").write_text(
@@ -86,7 +87,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     )
     scenario = ["--python", "-m", "backups", "--setup", str(SETUP), "--settle", "5"]
     options = ["--", "--namespace", "elsewhere"]
-    result = kube_actors("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
+    result = invoke("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
     assert "it writes nothing" in result.stdout
     (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     words = shlex.split(replay)

@@ -7,6 +7,7 @@ from tests.operators.scripts import ORDER, QUICK, script
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_grace_period_that_spans_two_steps_is_awaited_in_every_run(folder):
     main = """
     age = 0

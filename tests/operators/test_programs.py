@@ -36,6 +36,7 @@ async def print_time_and_randomness() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loop() -> None:
     before = dict(os.environ), time.monotonic, socket.socket.connect
     other, first, second = (
@@ -57,6 +58,7 @@ def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loo
         (lambda: asyncio.start_server(print, port=0), "it listens"),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_unsupported_call_is_reported_even_if_the_operator_swallows_the_error(
     operation: Any, message: str
 ) -> None:
@@ -80,6 +82,7 @@ asyncio.new_event_loop().run_until_complete(httpx.AsyncClient().get("http://exam
 @pytest.mark.parametrize(
     ("text", "message"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_file_operator_runs_as_main_and_its_exit_reason_is_reported(
     folder: Path, text: str, message: str
 ) -> None:
@@ -98,9 +101,14 @@ def test_busy_looping_operator_violates_quiescence() -> None:
 DIGESTS = """
 import sys
 from kube_actors.operators import search
-from tests.operators.corpus import example_test
-for name in ("kopf_twice", "kr8s_missed_deletion", "client_half_done"):
-    print(search(example_test(name, fixed=True), seeds=map(int, sys.argv[1:])).digests[7])
+from tests.operators.corpus import short_test
+from tests.operators.clusters import without_workloads
+def digest(name):
+    test = short_test(name, fixed=True, without="idempotent")
+    return search(test, seeds=map(int, sys.argv[1:])).digests[7]
+print(digest("kopf_twice"))
+with without_workloads():
+    print(digest("kr8s_missed_deletion"), digest("client_half_done"))
 """
 
 
@@ -122,6 +130,7 @@ def test_seeds_start_at_different_times_of_the_same_hour() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_the_certificate_has_the_address_if_the_client_sent_no_name(folder: Path) -> None:
     main = """
     import socket

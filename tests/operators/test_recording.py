@@ -155,6 +155,7 @@ def test_direct_creation_includes_the_patches(tmp_path):
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_replay_resolves_wildcards_and_owners_and_drops_a_wait_that_times_out(folder, tmp_path):
     main = """
     for names in polls():

@@ -23,7 +23,7 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.injection_points import random_points
 from kube_actors.testing import World
-from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test
+from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_test
 
 
 @pytest.mark.system
@@ -38,38 +38,37 @@ def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -
 @pytest.mark.system
 def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None:
     record = run_once(
-        example_test("hot_loop", fixed=True, masters=3), 0, [InjectionPoint("kill:master", 2)]
+        short_test("hot_loop", fixed=True, masters=3, settle_s=30),
+        0,
+        [InjectionPoint("kill:master", 2)],
     )
     assert (record.violations, record.happened) == ({}, {0})
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_crash_before_drops_the_write_and_crash_after_keeps_it() -> None:
     for kind, codes in (("crash-before", [503, 201, 201]), ("crash-after", [201, 409, 201])):
         point = InjectionPoint(kind, 1, "create", "configmaps", nth=1)
-        record = run_once(example_test("client_half_done", fixed=True), 0, [point])
+        record = run_once(short_test("client_half_done", fixed=True), 0, [point])
         creates = [line.code for line in record.lines if line.verb == "create" and line.code]
         assert creates[:3] == codes
         assert record.log == ""
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_failing_seed_is_shrunk_to_the_one_necessary_fault(tmp_path: Path) -> None:
-    faulty = example_test(
+    faulty = short_test(
         "client_half_done", settle_s=5, faults=("crash-after", "api-hold-event", "kill:master")
     )
-    possible = search(faulty).possible
-    fatal = InjectionPoint("crash-after", 1, "create", "configmaps", 1)
-    assert InjectionPoint("crash-after", 2, "create", "configmaps", 1) not in possible, (
+    seed, fatal = 1, InjectionPoint("crash-after", 1, "create", "configmaps", 1)
+    verdict = search(faulty, seeds=(seed,))
+    assert InjectionPoint("crash-after", 2, "create", "configmaps", 1) not in verdict.possible, (
         "it stores nothing"
     )
-    seed = next(
-        candidate
-        for candidate in range(99)
-        if fatal in random_points(candidate, possible)
-        and len(random_points(candidate, possible)) > 2
-    )
-    verdict = search(faulty, seeds=(seed,))
+    drawn = random_points(seed, verdict.possible)
+    assert (fatal in drawn, len(drawn) > 2) == (True, True), "choose another seed"
     assert [(finding.faults, finding.replay) for finding in verdict.findings] == [
         ((fatal,), f"--seed {seed}")
     ]
@@ -78,6 +77,7 @@ def test_failing_seed_is_shrunk_to_the_one_necessary_fault(tmp_path: Path) -> No
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps() -> None:
     async def slow() -> None:
         config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a"}}
@@ -92,12 +92,14 @@ def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps(
                 )
                 await asyncio.sleep(1.5)
 
+    program = Program(slow)
+    program.linger_s = 25
     scenario = OperatorTest(
-        Program(slow),
+        program,
         setup=SETUP,
         faults="crash-after",
         without="no-leak",
-        settle_s=50,
+        settle_s=25,
         schedules=1,
     )
     verdict = search(scenario, explore=True)
@@ -106,10 +108,11 @@ def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_report_redacts_secret_values(tmp_path: Path) -> None:
     secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {p: 'could not make'}"
     verdict = search(
-        example_test("logged_secret", steps=secret, faults="api-lose-answer", settle_s=5),
+        short_test("logged_secret", steps=secret, faults="api-lose-answer", settle_s=5),
         explore=True,
     )
     page = write_report(verdict, tmp_path).read_text()
@@ -137,9 +140,10 @@ def test_expect_always_and_finalizer_violations_are_reported(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
-    record = run_once(example_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
+    record = run_once(short_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
     assert record.violations["progress"].text == "`list databases` is forbidden to it"
 
 
@@ -181,13 +185,15 @@ def test_invalid_option_is_rejected_with_an_explanation(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
     with pytest.raises(InvalidTest, match=r"no fault can be injected .* \(none were chosen\)"):
-        search(example_test("hot_loop", fixed=True, faults=()), seeds=range(3))
+        search(short_test("hot_loop", fixed=True, faults=()), seeds=range(3))
 
 
 @pytest.mark.system
 @pytest.mark.world(seeds=2)
+@pytest.mark.usefixtures("no_workloads")
 def test_world_fixture_runs_an_operator_file(world: World) -> None:
     world.run_operator(
         FOLDER / "kopf_twice.py", env={"MENDED": "1"}, setup=SETUP, steps=RESIZE, schedules=1
@@ -208,9 +214,10 @@ def test_world_fixture_runs_an_operator_file(world: World) -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_verdict_lists_unexecuted_lines_when_coverage_is_running() -> None:
     counter = coverage.Coverage(data_file=None, include=[f"{FOLDER}/*"], config_file=False)
     with counter.collect():
-        verdict = search(example_test("logged_secret", steps=()))
+        verdict = search(short_test("logged_secret", steps=()))
     lines = (FOLDER / "logged_secret.py").read_text().splitlines()
     assert f"never ran: {lines.index('    except StatusError:') + 1}-" in str(verdict)

@@ -125,6 +125,7 @@ def test_exec_gets_the_scripted_streams_and_exit_code(folder: Path) -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_fault_at_a_stand_in_call_finds_a_missing_retry(folder: Path) -> None:
     text = "any(polls()), call('https://idp.test/users', b'{}'), time.sleep(999)"
     test = OperatorTest(script(folder, CALL + text), steps=[ORDER], stand_ins=USERS, **QUICK)

@@ -60,6 +60,7 @@ def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certifica
         ("api(MAPS + '/settings')", "`get configmaps default/settings` finds nothing"),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_a_failure_to_start_is_a_setup_error_with_a_remedy(
     folder: Path, text: str, remedy: str
 ) -> None:
@@ -68,6 +69,7 @@ def test_a_failure_to_start_is_a_setup_error_with_a_remedy(
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_crash_loop_that_a_step_causes_is_a_finding(folder: Path) -> None:
     text = """
     if not next(polls()):
@@ -95,6 +97,7 @@ def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(folder: Path
     ("step", "violated"),
     [("wait 20s", []), ("wait configmap/late create", []), ("wait cm/other create", ["expect"])],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_wait_step_blocks_until_its_duration_or_condition(
     folder: Path, step: str, violated: list[str]
 ) -> None:
@@ -110,6 +113,7 @@ def test_a_malformed_wait_step_is_rejected(folder: Path, step: str) -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_an_account_that_is_too_long_for_a_certificate_uses_its_token(folder):
     name = "node-maintenance-operator-controller-manager"
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}

@@ -26,6 +26,7 @@ for names in polls():
         ("volume-files/shop-data/o*", []),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_a_file_that_a_fault_leaves_unwritten_is_a_finding(
     folder: Path, ignore: str, missing: list[str]
 ) -> None:
