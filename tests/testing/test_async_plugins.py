@@ -1,13 +1,12 @@
 """The fixture ``async_cluster`` and the marker ``virtual_time`` with each async pytest plugin."""
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import sniffio
 
 from kube_actors import Cluster
+from tests.testing.suites import run_suite
 
 WITH_PYTEST_ASYNCIO = """
 import anyio, pytest, sniffio
@@ -50,11 +49,10 @@ async def test_pytest_trio_gets_a_running_cluster(async_cluster: Cluster) -> Non
 @pytest.mark.system
 @pytest.mark.parametrize("mode", ["strict", "auto"])
 def test_pytest_asyncio_gets_a_cluster_and_virtual_time(mode: str, tmp_path: Path) -> None:
-    (tmp_path / "test_it.py").write_text(WITH_PYTEST_ASYNCIO)
-    command = [sys.executable, "-m", "pytest", "-q", f"--asyncio-mode={mode}", "--timeout=300"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert "1 failed, 5 passed" in done.stdout, done.stdout + done.stderr
-    assert "test_that_fails[asyncio-seed0] - KeyError" in done.stdout
+    arguments = f"-p anyio -p trio -p asyncio -p timeout --asyncio-mode={mode} --timeout=300"
+    output = run_suite(tmp_path, {"test_it.py": WITH_PYTEST_ASYNCIO}, *arguments.split())
+    assert "1 failed, 5 passed" in output, output
+    assert "test_that_fails[asyncio-seed0] - KeyError" in output
 
 
 def test_a_test_without_an_event_loop_is_told_what_to_use(request: pytest.FixtureRequest) -> None:
