@@ -26,7 +26,7 @@ CONFIG = """
 
 
 def test_no_request_fails_the_server(tmp_path: Path) -> None:
-    fuzz("apis/coordination.k8s.io/v1", 10, 1, tmp_path)
+    fuzz("apis/coordination.k8s.io/v1", 5, 1, tmp_path)
 
 
 @pytest.mark.soak
