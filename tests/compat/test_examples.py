@@ -11,8 +11,8 @@ import pytest
 from tests.compat.conftest import RELEASES
 
 ROOT = Path(__file__).parents[2]
-PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not trio", "--world-seed=0"]
-"""Today's examples run on trio too. The seed is one that shows the forgetful operator's bug."""
+PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not trio"]
+"""Today's examples run on trio too."""
 SAME_OBJECTS = """
 import sys
 exec(sys.argv[1], old := {})

@@ -22,7 +22,6 @@ from attrs import evolve
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
-from kube_actors.node.runtimes.base import BaseRuntime
 from kube_actors.node.runtimes.cri import cgroups, configs
 from kube_actors.node.runtimes.cri.container import CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
@@ -32,6 +31,7 @@ from kube_actors.node.runtimes.cri.pod import CriPod
 from kube_actors.node.runtimes.cri.relister import RELIST_S, Relister
 from kube_actors.node.runtimes.cri.session import CommandSession, PortSession, streamed
 from kube_actors.node.runtimes.cri.status import read_problems, uses_systemd
+from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.process import Volumes, read_log
 from kube_actors.node.runtimes.protocol import (
     ContainerState,

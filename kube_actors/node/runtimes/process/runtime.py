@@ -20,8 +20,8 @@ from attrs import evolve
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
-from kube_actors.node.runtimes.base import BaseRuntime
 from kube_actors.node.runtimes.capabilities import PodClock
+from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.process.applets import link_applets
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.clocks import PodClocks

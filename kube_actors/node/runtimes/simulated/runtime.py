@@ -18,7 +18,7 @@ from attrs import evolve
 from kube_actors._base.frozen import define
 from kube_actors.api import annotation_problem
 from kube_actors.node.images import split_name
-from kube_actors.node.runtimes.base import BaseRuntime
+from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerState,
