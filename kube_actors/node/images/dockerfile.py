@@ -13,7 +13,7 @@ from contextlib import suppress
 from copy import deepcopy
 from typing import Final
 
-from attrs import Factory, define
+from attrs import Factory, define, field
 
 _VARIABLE: Final = re.compile(r"(?<!\\)\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
 _QUOTED: Final = re.compile(r"""("[^"]*")|'[^']*'""")
@@ -37,7 +37,7 @@ class Stage:
     base: str = ""
     entrypoint: list[str] = Factory(list)
     command: list[str] = Factory(list)
-    env: dict[str, str] = Factory(dict)
+    env: dict[str, str] = field(factory=dict, repr=False)
     working_dir: str = ""
     user: str = ""
     stop_signal: str = ""
