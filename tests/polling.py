@@ -19,11 +19,18 @@ class NotYet(Exception):
     """It is not so yet: ``eventually`` asks again."""
 
 
-async def until(condition: Callable[[], object], *, timeout_s: float = 60.0) -> None:
-    """Wait for what the kernel, a process or another task makes true. Raises TimeoutError."""
+async def until(
+    condition: Callable[[], object], *, timeout_s: float = 60.0, pause_max_s: float = 0.0
+) -> None:
+    """Wait for what the kernel, a process or another task makes true. Raises TimeoutError.
+
+    For a condition that is costly to ask, the pauses double up to ``pause_max_s``.
+    """
+    pause_s = LOOK_AGAIN_S
     with anyio.fail_after(timeout_s):
-        while not condition():  # noqa: ASYNC110
-            await anyio.sleep(LOOK_AGAIN_S)
+        while not condition():
+            await anyio.sleep(pause_s)
+            pause_s = max(LOOK_AGAIN_S, min(2 * pause_s, pause_max_s))
 
 
 async def eventually(
@@ -36,6 +43,11 @@ async def eventually(
                 return await ask()
             except (NotYet, *errors):
                 await anyio.sleep(LOOK_AGAIN_S)
+
+
+def pause(seconds: float = 0.1) -> None:
+    """Block between two attempts, which would otherwise take the processor from their server."""
+    anyio.run(anyio.sleep, seconds)
 
 
 async def turns(count: int) -> None:

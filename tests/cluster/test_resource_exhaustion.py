@@ -87,7 +87,7 @@ def kubeconfig(directory: Path) -> Path:
 
 @pytest.mark.system("kubectl")
 def test_without_memory_it_ends_with_one_line(ups: Any) -> None:
-    up = ups(*ONE_MASTER).ready()
+    up = ups(*ONE_MASTER, fresh=True).ready()
     # Not in the midst of its start: orjson dies when the very first refusal meets it.
     kubectl = [
         KUBECTL,

@@ -20,6 +20,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from tests.cluster.leftovers import processes_below
+from tests.processes.forked import Forked
 from tests.programs import KUBECTL
 
 MANIFEST = """
@@ -74,16 +75,17 @@ def _environment(cwd: Path) -> dict[str, str]:
 
 
 class Up:
-    """A running ``up`` below a directory of its own."""
+    """A running ``up`` below a directory of its own; ``fresh`` gives it a new interpreter."""
 
-    def __init__(self, cwd: Path, *arguments: str) -> None:
+    def __init__(self, cwd: Path, *arguments: str, fresh: bool = False) -> None:
         self.cwd = cwd
         self.log = ""
+        arguments = ("up", "--listen", "127.0.0.1:0", "--quick", *arguments)
+        if not fresh:
+            self.process = Forked(arguments, cwd=cwd, env=_environment(cwd))
+            return
         self.process = subprocess.Popen(
-            [
-                *(sys.executable, "-u", "-c", "from kube_actors.cli import main; main()"),
-                *("up", "--listen", "127.0.0.1:0", "--quick", *arguments),
-            ],
+            [sys.executable, "-u", "-c", "from kube_actors.cli import main; main()", *arguments],
             cwd=cwd,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -123,8 +125,8 @@ class Up:
 def ups(tmp_path: Path) -> Iterator[Any]:
     started: list[Up] = []
 
-    def start(*arguments: str) -> Up:
-        started.append(Up(tmp_path, *arguments))
+    def start(*arguments: str, fresh: bool = False) -> Up:
+        started.append(Up(tmp_path, *arguments, fresh=fresh))
         return started[-1]
 
     yield start
@@ -154,7 +156,7 @@ def gone(processes: list[psutil.Process], timeout_s: float = 60) -> bool:
 def test_a_signal_ends_it_with_0_and_nothing_is_left(
     ups: Any, tmp_path: Path, backend: str, number: int
 ) -> None:
-    up = ups("--backend", backend, "-f", manifest(tmp_path, MANIFEST)).ready()
+    up = ups("--backend", backend, "-f", manifest(tmp_path, MANIFEST), fresh=True).ready()
     up.until("applied deployment/web")
     children = psutil.Process(up.process.pid).children(recursive=True)
     assert up.end(number) == 0, up.log
@@ -171,7 +173,7 @@ def test_a_signal_ends_it_with_0_and_nothing_is_left(
 
 @pytest.mark.system
 def test_a_signal_before_it_is_ready_ends_it_too(ups: Any, tmp_path: Path) -> None:
-    up = ups()
+    up = ups(fresh=True)
     assert up.end(signal.SIGTERM) in (0, -signal.SIGTERM)
     assert processes_below(tmp_path) == ()
 

@@ -1,4 +1,4 @@
-"""One real etcd for a whole run; each test that uses it begins by emptying it."""
+"""One real etcd for this folder; each test that uses it begins by emptying it."""
 
 from collections.abc import Iterator
 
@@ -13,7 +13,7 @@ def etcdctl_3_5(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.etcd.real_etcd.ETCDCTL", ETCDCTL_3_5)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealEtcd]:
     with real_etcd(tmp_path_factory.mktemp("etcd")) as running:
         yield running

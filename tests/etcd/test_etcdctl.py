@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from attrs import frozen
 
-from tests.cluster.test_up import Up, kube_actors
+from tests.cluster.test_up import Up, invoke
 from tests.etcd.real_etcd import PATIENT, etcdctl
 from tests.programs import ETCDCTL
 
@@ -325,9 +325,7 @@ def test_the_leader_moves(ctl: Ctl) -> None:
 def test_a_snapshot_is_saved_and_a_new_cluster_begins_with_it(ctl: Ctl, tmp_path: Path) -> None:
     ctl("put", "kept", "in the snapshot")
     ctl("snapshot", "save", "saved", member=1, cwd=tmp_path)
-    restored = kube_actors(
-        "store", "snapshot", "restore", "saved", "--data-dir", "again", cwd=tmp_path
-    )
+    restored = invoke("store", "snapshot", "restore", "saved", "--data-dir", "again", cwd=tmp_path)
     assert restored.returncode == 0, restored.stderr
     with serving(tmp_path, "--data-dir", str(tmp_path / "again")) as again:
         assert again("get", "kept") == "kept\nin the snapshot\n"
@@ -354,7 +352,7 @@ def test_a_watch_goes_on_when_its_member_is_killed(
     first = ctl.json("put", "alive", "before", member=1)["header"]["revision"]
     watching = run(ctl.follow("watch", "alive", f"--rev={first}"))
     assert lines(watching, 3) == ["PUT", "alive", "before"]
-    killed = kube_actors("chaos", "kill", "store/1", *kubeconfig, cwd=tmp_path)
+    killed = invoke("chaos", "kill", "store/1", *kubeconfig, cwd=tmp_path)
     assert killed.returncode == 0, killed.stderr
     try:
         ctl("put", "alive", "meanwhile", member=2)
@@ -362,4 +360,4 @@ def test_a_watch_goes_on_when_its_member_is_killed(
         # The endpoint of the dead member is served by the others.
         assert ctl("get", "alive", member=1) == "alive\nmeanwhile\n"
     finally:
-        kube_actors("chaos", "revive", "store/1", *kubeconfig, cwd=tmp_path)
+        invoke("chaos", "revive", "store/1", *kubeconfig, cwd=tmp_path)

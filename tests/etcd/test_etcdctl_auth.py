@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.cluster.test_up import kube_actors
+from tests.cluster.test_up import invoke
 from tests.etcd.test_etcdctl import Ctl, ctl, lines, local, run
 
 __all__ = ["ctl", "local", "run"]
@@ -76,7 +76,7 @@ def test_who_gives_his_password_may_do_what_his_roles_may(
 
 def test_a_certificate_says_who_its_bearer_is(ctl: Ctl, tmp_path: Path) -> None:
     directory = Path(ctl.certificates[0].removeprefix("--cacert=")).parent
-    issued = kube_actors("pki", "issue", str(directory), "--etcd", "ann", cwd=tmp_path)
+    issued = invoke("pki", "issue", str(directory), "--etcd", "ann", cwd=tmp_path)
     assert issued.returncode == 0, issued.stderr
     pair = (f"--cert={directory}/etcd-ann.crt", f"--key={directory}/etcd-ann.key")
     ann = Ctl(ctl.endpoints, (ctl.certificates[0], *pair))

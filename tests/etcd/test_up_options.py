@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors.cli.command import main
-from tests.cluster.test_up import Up, kube_actors
+from tests.cluster.test_up import Up, invoke
 from tests.etcd.real_etcd import RealEtcd, etcdctl
 
 OPEN = "--etcd-insecure-admit-every-local-process"
@@ -99,7 +99,7 @@ def test_a_port_that_is_taken_is_named(tmp_path: Path) -> None:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         port = taken.getsockname()[1]
-        done = kube_actors(
+        done = invoke(
             *("up", "--masters", "1", "--nodes", "0", "--listen", "127.0.0.1:0"),
             *("--etcd-listen", f"127.0.0.1:{port}", OPEN, "--log-level", "error"),
             cwd=tmp_path,

@@ -22,7 +22,9 @@ from attrs import evolve, frozen
 
 from kube_actors.cluster import claim_block
 from kube_actors.cluster.processes import PkiDirectory
+from tests.polling import pause
 from tests.ports import free_ports
+from tests.processes.forked import Forked
 from tests.programs import KUBECTL
 
 PROGRAM = str(Path(sys.executable).with_name("kube-actors"))
@@ -92,18 +94,21 @@ class Api:
                 if time.monotonic() > until_s:
                     raise
                 doubted = True
+                pause()
                 continue
             if answer.status == 409 and method == "POST" and doubted:
                 return evolve(answer, status=201)
             if answer.status < 500 or time.monotonic() > until_s:
                 return answer
             doubted = True
+            pause()
 
     def read(self, path: str) -> Answer:
         """Read until the answer is no stale one."""
         until_s = time.monotonic() + PATIENCE_S
         answer = self.ask("GET", path)
         while (answer.status >= 500 or answer.warnings) and time.monotonic() < until_s:
+            pause()
             answer = self.ask("GET", path)
         return answer
 
@@ -119,12 +124,13 @@ class Process:
     """One `kube-actors` process; its output is read as it comes."""
 
     def __init__(self, arguments: Sequence[str], prefix: Sequence[str] = ()) -> None:
-        self._process = subprocess.Popen(
-            [*prefix, PROGRAM, *arguments],
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
+        if prefix:
+            command = [*prefix, PROGRAM, *arguments]
+            self._process = subprocess.Popen(
+                command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            )
+        else:
+            self._process = Forked(arguments)
         self.lines: list[str] = []
         self._changed = threading.Condition()
         self._ended = False
@@ -135,7 +141,7 @@ class Process:
         assert self._process.stdout is not None
         for line in self._process.stdout:
             with self._changed:
-                self.lines.append(line)
+                self.lines.append(line.decode())
                 self._changed.notify_all()
         with self._changed:
             self._ended = True
@@ -291,6 +297,7 @@ class Masters:
             if done.returncode == 0 or "already exists" in done.stderr:
                 return
             assert time.monotonic() < until_s, done.stderr
+            pause()
 
     def leader(self, *asked: str) -> str:
         """Wait until those asked (all by default) agree on a leader, and return its name."""
@@ -302,6 +309,7 @@ class Masters:
                 seen = [self._leader_of(name) for name in names]
                 if seen[0] and len(set(seen)) == 1:
                     return self.names[seen[0] - 1]
+            pause()
         raise AssertionError(f"no agreement on a leader: {seen}")
 
     def _leader_of(self, name: str) -> int:

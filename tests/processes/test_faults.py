@@ -34,6 +34,11 @@ POD = {
 }
 
 
+@pytest.fixture(autouse=True)
+def _poll_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.polling.LOOK_AGAIN_S", 0.1)
+
+
 class Processes:
     """Three masters and a node in this event loop, connected only by TCP."""
 

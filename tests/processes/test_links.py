@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.polling import pause
 from tests.processes.links import HOSTS, Links, why_not
 from tests.processes.masters import Masters
 
@@ -38,6 +39,7 @@ def wait_role(masters: Masters, name: str, read_only: bool, not_led_by: int = -1
         found, leader = role(masters, name)
         if found == read_only and leader != not_led_by and (read_only or leader):
             return leader
+        pause(0.3)
     raise AssertionError(f"{name} did not become {'read-only' if read_only else 'writable'}")
 
 

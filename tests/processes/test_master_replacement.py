@@ -1,6 +1,5 @@
 """A master process joins a running cluster, votes, and takes the place of one that is removed."""
 
-import os
 import subprocess
 import time
 from pathlib import Path
@@ -8,10 +7,11 @@ from typing import Any
 
 import pytest
 
+from tests.cluster.test_up import invoke
+from tests.polling import pause
 from tests.processes.masters import (
     CONFIGMAPS,
     PATIENCE_S,
-    PROGRAM,
     Api,
     Masters,
     Process,
@@ -24,10 +24,8 @@ pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 def store(masters: Masters, name: str, *arguments: str) -> "subprocess.CompletedProcess[str]":
-    environment = {**os.environ, "KUBECONFIG": str(masters.kubeconfig(name))}
-    return subprocess.run(
-        [PROGRAM, "store", *arguments], capture_output=True, text=True, env=environment, check=False
-    )
+    kubeconfig = f"--kubeconfig={masters.kubeconfig(name)}"
+    return invoke("store", *arguments, kubeconfig, cwd=masters.directory)
 
 
 class Growing(Masters):
@@ -65,6 +63,7 @@ def wait_members(api: Api, wanted: list[tuple[int, str, bool]]) -> None:
         found = [(one["id"], one["name"], one["learner"]) for one in answer.get("members", ())]
         if found == wanted:
             return
+        pause()
     raise AssertionError(found)
 
 
@@ -90,6 +89,7 @@ def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Pat
         promoted = store(masters, leader, "promote", "4")
         while promoted.returncode and time.monotonic() < until_s:
             # It is refused until the learner has everything and has said that it keeps a log.
+            pause()
             promoted = store(masters, leader, "promote", "4")
         assert promoted.stdout == "member 4 votes\n", promoted.stderr
 

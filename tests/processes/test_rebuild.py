@@ -1,11 +1,11 @@
 """A damaged master in a process of its own is rebuilt from the others with one command."""
 
-import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.processes.masters import CONFIGMAPS, PROGRAM, Masters, configmap
+from tests.cluster.test_up import invoke
+from tests.processes.masters import CONFIGMAPS, Masters, configmap
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
@@ -25,9 +25,8 @@ def test_a_damaged_master_is_rebuilt_with_one_command(tmp_path: Path) -> None:
         content[600:640] = bytes(byte ^ 0xFF for byte in content[600:640])
         log.write_bytes(content)
 
-        done = subprocess.run(
-            [PROGRAM, "store", "rebuild", str(store)], capture_output=True, text=True, check=True
-        )
+        done = invoke("store", "rebuild", str(store), cwd=tmp_path)
+        assert done.returncode == 0, done.stderr
         assert "was put aside" in done.stdout
         process = masters.start(victim)
         process.wait_line("is rebuilt as member 4")

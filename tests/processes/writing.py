@@ -4,11 +4,16 @@ import threading
 from collections.abc import Sequence
 from types import TracebackType
 
+from tests.polling import pause
 from tests.processes.masters import BUSY, CONFIGMAPS, Api, Masters, configmap
 
 
 class Writing:
-    """Creates one object after the other, at whichever master answers, until the block ends."""
+    """Creates one object after the other, at whichever master answers, until the block ends.
+
+    It writes without a pause during ``wait_more`` and for 20 writes after it, so that the fault
+    which follows meets a write.
+    """
 
     def __init__(self, masters: Masters, names: Sequence[str], prefix: str) -> None:
         self.acknowledged: list[str] = []
@@ -17,6 +22,7 @@ class Writing:
         self._prefix = prefix
         self._changed = threading.Condition()
         self._ending = False
+        self._hurry_until = 0
         self._thread = threading.Thread(target=self._run, daemon=True)
 
     def __enter__(self) -> "Writing":
@@ -36,6 +42,7 @@ class Writing:
         """Wait until so many more were acknowledged than now."""
         with self._changed:
             wanted = len(self.acknowledged) + count
+            self._hurry_until = wanted + 20
             done = self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, timeout_s)
         assert done, f"only {len(self.acknowledged)} of {wanted} writes within {timeout_s} s"
 
@@ -61,6 +68,8 @@ class Writing:
                 if api is not None:
                     api.close()
                 api, at = None, (at + 1) % len(self._names)
+            if not done or len(self.acknowledged) >= self._hurry_until:
+                pause()
         if api is not None:
             api.close()
 
