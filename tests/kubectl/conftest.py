@@ -7,12 +7,16 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+import anyio
 import orjson
 import pytest
 
+from tests.polling import until
+from tests.processes.masters import Api
 from tests.programs import KUBECTL
 
 _NUMBERS = itertools.count(1)
@@ -123,20 +127,33 @@ class Up:
         return self.process.returncode
 
 
-@pytest.fixture(scope="session")
+# An idle cluster still costs processor time, so it ends with this folder's tests.
+@pytest.fixture(scope="package")
 def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Up]:
-    running = Up(tmp_path_factory.mktemp("up"), "--quick")
+    running = Up(tmp_path_factory.mktemp("up"), "--quick", "--masters=1")
     yield running
     code = running.stop()
     assert code == 0, running.errors()
+
+
+@contextmanager
+def in_new_namespace(up: Up, prefix: str) -> Iterator[Kubectl]:
+    """Deleting a namespace lists every kind, so it stays unless it has pods or could get some."""
+    name, path = f"{prefix}-{next(_NUMBERS)}", "/api/v1/namespaces"
+    with closing(Api(up.kubeconfig)) as api:
+        assert api.insist("POST", path, {"metadata": {"name": name}}).status == 201
+        account = f"{path}/{name}/serviceaccounts/default"
+        anyio.run(until, lambda: api.read(account).status == 200)
+    yield Kubectl(up.kubeconfig, name)
+    with closing(Api(up.kubeconfig)) as api:
+        lists = (f"{path}/{name}/pods", f"/apis/apps/v1/namespaces/{name}/deployments")
+        if any(api.read(each).body["items"] for each in lists):
+            assert api.insist("DELETE", f"{path}/{name}", None).status == 200
 
 
 @pytest.fixture
 def kubectl(up: Up, request: pytest.FixtureRequest) -> Iterator[Kubectl]:
     """kubectl in a namespace of the test's own."""
     words = "".join(c if c.isalnum() else "-" for c in request.node.name.lower())
-    name = f"{words.removeprefix('test-')[:40].strip('-')}-{next(_NUMBERS)}"
-    client = Kubectl(up.kubeconfig)
-    client("create", "namespace", name)
-    yield Kubectl(up.kubeconfig, name)
-    client("delete", "namespace", name, "--wait=false")
+    with in_new_namespace(up, words.removeprefix("test-")[:40].strip("-")) as client:
+        yield client

@@ -44,13 +44,6 @@ def test_health_is_shown_check_by_check(kubectl: Kubectl) -> None:
     assert "readyz check passed" in verbose
 
 
-def test_events_tell_a_pods_story(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=PODS)
-    kubectl("rollout", "status", "deployment/app", "--timeout=120s")
-    for reason in ("Scheduled", "Started", "SuccessfulCreate", "ScalingReplicaSet"):
-        kubectl.watch(reason, "events")
-
-
 def test_why_a_pod_is_pending_is_said_per_filter(kubectl: Kubectl) -> None:
     kubectl(
         "apply",

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 from kubernetes import client, config, stream
 
-from tests.kubectl.conftest import Kubectl
+from tests.kubectl.conftest import Kubectl, Up, in_new_namespace
 from tests.kubectl.test_containers import create
 from tests.node.whole import container
 
@@ -28,12 +28,13 @@ Server((os.environ["POD_IP"], 7000), Echo).serve_forever()
 """
 
 
-@pytest.fixture
-def echo(kubectl: Kubectl) -> Kubectl:
+@pytest.fixture(scope="module")
+def echo(up: Up) -> Iterator[Kubectl]:
     probe = {"tcpSocket": {"port": 7000}, "periodSeconds": 1}
     program = container(command=["python", "-c", ECHO], readinessProbe=probe)
-    create(kubectl, program, until="1/1")
-    return kubectl
+    with in_new_namespace(up, "echo") as kubectl:
+        create(kubectl, program, until="1/1")
+        yield kubectl
 
 
 @contextmanager

@@ -1,17 +1,19 @@
 """Everyday work with the real kubectl: deploy, look, scale, roll, expose, delete."""
 
 import json
+from collections.abc import Iterator
 from pathlib import Path
 
 import anyio
 import pytest
 
-from tests.kubectl.conftest import Kubectl
+from tests.kubectl.conftest import Kubectl, Up, in_new_namespace
 from tests.polling import until
 
 pytestmark = pytest.mark.system("kubectl")
 
 WEB = (Path(__file__).parents[2] / "examples" / "web" / "web.yaml").read_text()
+UNSCHEDULED = WEB.replace("      containers:", "      schedulerName: none\n      containers:")
 SLEEPER = """
 apiVersion: v1
 kind: Pod
@@ -25,19 +27,25 @@ spec:
 """
 
 
-@pytest.fixture
-def web(kubectl: Kubectl) -> Kubectl:
-    kubectl("apply", "-f", "-", stdin=WEB)
+def deployed(kubectl: Kubectl, replicas: int) -> Kubectl:
+    kubectl("apply", "-f", "-", stdin=WEB.replace("replicas: 3", f"replicas: {replicas}"))
     kubectl("wait", "--for=condition=Available", "deployment/web", "--timeout=120s")
     return kubectl
 
 
+@pytest.fixture(scope="module")
+def web(up: Up) -> Iterator[Kubectl]:
+    """Three running pods, for the tests that change nothing."""
+    with in_new_namespace(up, "web") as kubectl:
+        yield deployed(kubectl, 3)
+
+
 def test_apply_is_idempotent_and_says_what_it_did(kubectl: Kubectl) -> None:
-    first = kubectl("apply", "-f", "-", stdin=WEB)
+    first = kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
     assert "deployment.apps/web created" in first
-    second = kubectl("apply", "-f", "-", stdin=WEB)
+    second = kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
     assert "deployment.apps/web unchanged" in second
-    third = kubectl("apply", "-f", "-", stdin=WEB.replace("replicas: 3", "replicas: 2"))
+    third = kubectl("apply", "-f", "-", stdin=UNSCHEDULED.replace("replicas: 3", "replicas: 2"))
     assert "deployment.apps/web configured" in third
     assert "service/web unchanged" in third
 
@@ -90,7 +98,7 @@ def test_create_deployment_scale_and_expose(kubectl: Kubectl) -> None:
 
 
 def test_describe_shows_conditions_and_events(web: Kubectl) -> None:
-    for reason in ("ScalingReplicaSet", "Scheduled", "Started"):
+    for reason in ("ScalingReplicaSet", "SuccessfulCreate", "Scheduled", "Started"):
         web.watch(reason, "events")
     text = web("describe", "deployment", "web")
     assert "3 desired | 3 updated | 3 total | 3 available | 0 unavailable" in text
@@ -102,10 +110,11 @@ def test_describe_shows_conditions_and_events(web: Kubectl) -> None:
     assert "Allocated resources" in web("describe", "nodes")
 
 
-def test_labels_annotations_and_patches(web: Kubectl) -> None:
-    assert "labeled" in web("label", "deployment/web", "tier=front")
-    assert "annotated" in web("annotate", "deployment/web", "note=hello")
-    refused = web.fails("label", "deployment/web", "tier=back")
+def test_labels_annotations_and_patches(kubectl: Kubectl) -> None:
+    kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
+    assert "labeled" in kubectl("label", "deployment/web", "tier=front")
+    assert "annotated" in kubectl("annotate", "deployment/web", "note=hello")
+    refused = kubectl.fails("label", "deployment/web", "tier=back")
     assert "--overwrite" in refused
     patches = [
         ("strategic", '{"metadata":{"labels":{"a":"1"}}}'),
@@ -113,23 +122,25 @@ def test_labels_annotations_and_patches(web: Kubectl) -> None:
         ("json", '[{"op":"add","path":"/metadata/labels/c","value":"3"}]'),
     ]
     for kind, patch in patches:
-        assert "patched" in web("patch", "deployment/web", "--type", kind, "-p", patch)
-    labels = web.json("get", "deploy", "web")["metadata"]["labels"]
+        assert "patched" in kubectl("patch", "deployment/web", "--type", kind, "-p", patch)
+    labels = kubectl.json("get", "deploy", "web")["metadata"]["labels"]
     assert labels == {"app": "web", "tier": "front", "a": "1", "b": "2", "c": "3"}
 
 
 def test_edit_sends_what_the_editor_wrote(
-    web: Kubectl, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    kubectl: Kubectl, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
     editor = tmp_path / "editor"
     editor.write_text('#!/bin/sh\nsed -i "s/replicas: 3/replicas: 2/" "$1"\n')
     editor.chmod(0o700)
     monkeypatch.setenv("KUBE_EDITOR", str(editor))
-    assert "edited" in web("edit", "deployment/web")
-    assert web.json("get", "deploy", "web")["spec"]["replicas"] == 2
+    assert "edited" in kubectl("edit", "deployment/web")
+    assert kubectl.json("get", "deploy", "web")["spec"]["replicas"] == 2
 
 
-def test_rollouts_go_forward_and_back(web: Kubectl) -> None:
+def test_rollouts_go_forward_and_back(kubectl: Kubectl) -> None:
+    web = deployed(kubectl, 1)
     web("set", "image", "deployment/web", "web=kube-actors/web:2")
     assert "successfully rolled out" in web("rollout", "status", "deployment/web", "--timeout=120s")
     history = web("rollout", "history", "deployment/web")
@@ -155,7 +166,8 @@ def test_kubectl_knows_the_present_revision_by_its_bytes(kubectl: Kubectl, kind:
     assert "skipped rollback" in kubectl("rollout", "undo", f"{kind}/a", "--to-revision=1")
 
 
-def test_a_paused_rollout_waits_and_a_restart_replaces_every_pod(web: Kubectl) -> None:
+def test_a_paused_rollout_waits_and_a_restart_replaces_every_pod(kubectl: Kubectl) -> None:
+    web = deployed(kubectl, 2)
     before = set(web("get", "pods", "-l", "app=web", "-o", "name").split())
     assert "paused" in web("rollout", "pause", "deployment/web")
     web("set", "env", "deployment/web", "X=1")
@@ -171,10 +183,10 @@ def test_a_paused_rollout_waits_and_a_restart_replaces_every_pod(web: Kubectl) -
     assert "restarted" in web("rollout", "restart", "deployment/web")
     web("rollout", "status", "deployment/web", "--timeout=120s")
     web("wait", "--for=delete", *sorted(before), "--timeout=120s")
-    assert web.json("get", "deploy", "web")["status"]["readyReplicas"] == 3
+    assert web.json("get", "deploy", "web")["status"]["readyReplicas"] == 2
 
 
-def test_logs_follow_and_tail(kubectl: Kubectl) -> None:
+def test_logs_follow_and_tail_and_delete_waits_until_the_pod_is_gone(kubectl: Kubectl) -> None:
     kubectl("apply", "-f", "-", stdin=SLEEPER)
     kubectl("wait", "--for=condition=Ready", "pod/sleeper", "--timeout=120s")
     follow = kubectl.start("logs", "-f", "sleeper")
@@ -186,7 +198,8 @@ def test_logs_follow_and_tail(kubectl: Kubectl) -> None:
     assert kubectl("logs", "sleeper", "--tail=1") == "second line\n"
     stamped = kubectl("logs", "sleeper", "--timestamps")
     assert stamped.splitlines()[0].endswith("Z started")
-    kubectl("delete", "pod", "sleeper")
+    assert "deleted" in kubectl("delete", "pod", "sleeper")
+    assert "NotFound" in kubectl.fails("get", "pod", "sleeper")
     assert follow.stdout.read() == ""
     assert follow.wait() == 0
     follow.stdout.close()
@@ -205,13 +218,6 @@ def test_delete_with_each_cascade(kubectl: Kubectl, cascade: str) -> None:
     else:
         kubectl("wait", "--for=delete", "pods", "-l", "app=app", "--timeout=120s")
         assert kubectl("get", "replicasets", "-o", "name") == ""
-
-
-def test_delete_waits_until_the_pod_is_gone(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=SLEEPER)
-    kubectl("wait", "--for=condition=Ready", "pod/sleeper", "--timeout=120s")
-    assert "deleted" in kubectl("delete", "pod", "sleeper")
-    assert "NotFound" in kubectl.fails("get", "pod", "sleeper")
 
 
 def test_diff_shows_what_apply_would_change(web: Kubectl) -> None:
