@@ -56,7 +56,7 @@ def test_a_connection_to_the_outside_holds_the_clock_and_is_named(family):
             with socket.socket({family:d}) as client:
                 client.connect({server.getsockname()!r})
                 time.sleep(2)
-                print(skipping.skipping_status().skipped_s)
+                print(time_skipping.skipping_status().skipped_s)
             time.sleep(1000)
         """)
     assert lines == ["0.0"]
@@ -98,9 +98,9 @@ def test_a_wait_that_a_stop_interrupted_before_the_start_is_understood():
 
 def test_nothing_is_skipped_inside_real_time_only():
     lines, status = skipped("""
-        with skipping.real_time_only():
+        with time_skipping.real_time_only():
             time.sleep(0.2)
-        print(skipping.skipping_status().jumps)
+        print(time_skipping.skipping_status().jumps)
         time.sleep(1000)
     """)
     assert (lines, status.jumps) == (["0"], 1)
@@ -108,7 +108,7 @@ def test_nothing_is_skipped_inside_real_time_only():
 
 def test_waits_end_late_only_inside_coarse_jumps():
     _, status = skipped("""
-        with skipping.coarse_jumps(100_000):
+        with time_skipping.coarse_jumps(100_000):
             time.sleep(1000)
         time.sleep(1000)
     """)
@@ -187,8 +187,8 @@ def test_a_drifting_process_waits_and_reads_by_its_own_clock_also_after_exec(rat
         time.sleep(1000)
         words = ["sh", "-c", 'read line; "$@"', "sh", sys.executable, "-Sc", {inner!r}]
         child = subprocess.Popen(words, stdin=subprocess.PIPE)
-        skipping.adjust_clock(child.pid, -50, {rate})
-        skipping.skipping_status()
+        time_skipping.adjust_clock(child.pid, -50, {rate})
+        time_skipping.skipping_status()
         began = time.time()
         child.communicate(b"\\n")
         print(began, time.time())

@@ -13,7 +13,7 @@ TCP, NFT = socket.IPPROTO_TCP, {find_program("nft")!r}
 def cut(is_cut):
     rules = "table ip t {{ chain c {{ type filter hook input priority 0; policy drop; }}; }}"
     subprocess.run([NFT, rules if is_cut else "flush ruleset"], check=True)
-    skipping.links_changed(is_cut=is_cut)
+    time_skipping.links_changed(is_cut=is_cut)
 
 def report(wait):
     began = time.monotonic()
