@@ -98,18 +98,21 @@ for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize(
-    "line",
-    [
+def test_a_command_that_cannot_work_names_the_platform_that_it_needs() -> None:
+    code = """
+import sys
+from click.testing import CliRunner
+from kube_actors.cli import main
+for line in sys.argv[1:]:
+    done = CliRunner().invoke(main, line, catch_exceptions=False)
+    print(done.exit_code, "Linux" in done.stderr or done.stderr)
+"""
+    lines = (
         "test --python examples/operators/hot_loop.py --setup examples/operators/setup.yaml",
         "test --operator true --setup examples/operators/setup.yaml",
         "lab maelstrom --duration 1 /bin/cat",
-    ],
-)
-def test_a_command_that_cannot_work_names_the_platform_that_it_needs(line: str) -> None:
-    command = on("windows", COMMAND, *line.split())
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert (done.returncode, "Linux" in done.stderr) == (2, True), done.stderr
+    )
+    assert output_of(on("windows", code, *lines)) == ["2 True"] * len(lines)
 
 
 @pytest.mark.system

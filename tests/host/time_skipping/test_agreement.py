@@ -12,6 +12,9 @@ from tests.programs import find_program
 
 PROGRAMS = Path(__file__).with_name("programs")
 C = f"-w {PROGRAMS}/waits.c -o waits -pthread -lrt"
+# Go compiles its runtime first. Collections, inlining and debug information are much of that.
+GO = "GOGC=800 GOMAXPROCS=1 go build -gcflags='all=-l -dwarf=false' -ldflags=-w"
+JAVAC = "javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC"
 ROWS = {
     # The programs that it needs, the command that builds it, its own, and its number of waits.
     "C": ("gcc", f"gcc {C}", "./waits", 66),
@@ -19,8 +22,8 @@ ROWS = {
     "Python": ("sleep", "", f"{sys.executable} {PROGRAMS}/waits.py.txt", 10),
     "bash": ("bash", "", f"bash {PROGRAMS}/waits.sh", 7),
     "Node.js": ("node", "", f"node {PROGRAMS}/waits.js", 7),
-    "Java": ("javac java", f"javac -d . {PROGRAMS}/Waits.java", "java -XX:-UsePerfData Waits", 6),
-    "Go": ("go", f"go build -o waits {PROGRAMS}/waits.go", "./waits", 5),
+    "Java": ("javac java", f"{JAVAC} -d . {PROGRAMS}/Waits.java", "java -XX:-UsePerfData Waits", 6),
+    "Go": ("go", f"{GO} -o waits {PROGRAMS}/waits.go", "./waits", 5),
 }
 SKIPPED_UNIT_S = 60
 

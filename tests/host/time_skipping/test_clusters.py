@@ -73,13 +73,12 @@ def test_under_pytest_the_clock_of_a_real_pod_drifts_until_it_is_healed(tmp_path
 
 
 @pytest.mark.system("runc", "crun")
-@pytest.mark.parametrize("runtime", ["runc", "crun"])
-def test_a_container_is_probed_and_ended_on_skipped_time(runtime, tmp_path, monkeypatch):
-    monkeypatch.setenv("KUBE_ACTORS_TEST_MODE", f"{runtime} namespaces")
+def test_a_container_is_probed_and_ended_on_skipped_time(tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBE_ACTORS_TEST_MODE", "runc namespaces,crun namespaces")
     options = ["--kube-actors-skip-idle", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t"]
     test = "tests/node/real/test_contract.py::test_it_is_probed_talked_to_and_asked_to_end"
     done = python("pytest", *options, test, cwd=ROOT)
-    assert "1 passed" in done.stdout, done.stdout
+    assert "2 passed" in done.stdout, done.stdout
     assert "real time" not in done.stdout
 
 

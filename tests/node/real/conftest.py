@@ -1,5 +1,6 @@
 """Clusters of each runtime and network that the machine allows; others are skipped, with why."""
 
+import functools
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -40,10 +41,21 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
     """Leave out the modes to which a test that is marked ``only_with`` does not apply."""
 
     def applies(item: pytest.Function) -> bool:
-        marker = item.get_closest_marker("only_with")
-        return not marker or bool({*marker.args} & {*item.callspec.params["mode"].split()})
+        if not (marker := item.get_closest_marker("only_with")):
+            return True
+        mode = item.callspec.params["mode"]
+        return bool({*marker.args} & {mode, *mode.split()})
 
     items[:] = filter(applies, items)
+
+
+@functools.cache
+def layouts() -> dict[str, dict[str, bytes]]:
+    own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
+    return {
+        "box": layout(IMAGE, busybox(), Cmd=["/bin/sleep", "9999"]),
+        "own": layout(f"{IMAGE}-own", busybox(), User="ann", WorkingDir="/w", **own),
+    }
 
 
 @pytest.fixture(scope="module")
@@ -56,13 +68,7 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     if refused := namespaces_refused() or (not BUSYBOX and "there is no static busybox"):
         pytest.skip(refused)
     (runtime, network, *family), directory = mode.split(), tmp_path_factory.mktemp("real")
-    own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
-    archives = [
-        saved(directory / "box", layout(IMAGE, busybox(), Cmd=["/bin/sleep", "9999"])),
-        saved(
-            directory / "own", layout(f"{IMAGE}-own", busybox(), User="ann", WorkingDir="/w", **own)
-        ),
-    ]
+    archives = [saved(directory / name, files) for name, files in layouts().items()]
     with ExitStack() as stack:
         stack.enter_context(pytest.MonkeyPatch.context()).setenv(
             "KUBE_ACTORS_IMAGES", f"{directory}/images"

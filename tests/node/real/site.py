@@ -144,7 +144,7 @@ class Site:
         seen: list[object] = []
         try:
             anyio.run(
-                partial(until, timeout_s=PATIENCE_S),
+                partial(until, timeout_s=PATIENCE_S, pause_max_s=0.15),
                 lambda: seen.append(ask()) or seen[-1] == wanted,
             )
         except TimeoutError:

@@ -22,12 +22,16 @@ pytestmark = pytest.mark.system
 
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
 MODES = (
-    [CHOSEN]
+    CHOSEN.split(",")
     if CHOSEN
     else ["process loopback", "process namespaces", "runc namespaces", "crun loopback"]
 )
 VOLUME = "volumeMounts: [{name: v, mountPath: /v}]"
 STATUS = "grep -E '^({})' /proc/self/status | cut -f2"
+FILL = "head -c 3000000 /dev/urandom >%s; exec sleep 999"
+LIMIT = "resources: {limits: {ephemeral-storage: %s}}"
+EMPTY = "volumes: [{name: v, emptyDir: {sizeLimit: %s}}]"
+once_per_engine = pytest.mark.only_with("process loopback", "runc", "cri")
 
 
 @pytest.fixture(scope="module", params=MODES)
@@ -322,30 +326,18 @@ def test_an_image_is_a_volume_that_nobody_changes(site: Site) -> None:
         assert site.says(script, mounts, spec) == "/part: passwd /v: bin etc tmp 2"
 
 
-def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
-    script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
-    site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
-    site.make(
-        "Service", "s", "spec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 8080}]}"
-    )
-    service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
-    address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
-    site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
-
-
-def test_it_reaches_services_and_the_api_by_their_names(site: Site) -> None:
+def test_a_service_leads_to_it_from_this_machine_and_from_pods_that_know_names(site: Site) -> None:
     script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
     site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
     spec = "spec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 8080}]}"
     site.make("Service", "s", spec)
     service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
+    address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
+    site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
     site.running("b")
     site.running("host", "exec sleep 999", "", "hostNetwork: true")
     for who in ("a", "b", "host"):
-        for where in (
-            service["spec"]["clusterIP"],
-            service["status"]["loadBalancer"]["ingress"][0]["ip"],
-        ):
+        for where in (service["spec"]["clusterIP"], address):
             site.comes(partial(site.fetch, who, f"{where}:8080"), "hello")
     with site.https() as api:
         assert api.get(f"/api/v1/namespaces/{site.namespace}/pods/a:8080/proxy/").text == "hello\n"
@@ -457,3 +449,39 @@ def test_a_nul_in_its_environment_is_a_start_error(site: Site) -> None:
     if not site.mode.startswith("cri"):
         text = r'invalid environment variable "KEY": value contains nul byte (\x00)'
         assert ended["message"] == text
+
+
+@once_per_engine
+def test_a_node_that_runs_images_lists_them(site: Site) -> None:
+    def sizes() -> dict[str, int]:
+        listed = site.cluster.get("nodes", "node-1")["status"].get("images", ())
+        return {name: each["sizeBytes"] for each in listed for name in each["names"]}
+
+    site.comes(lambda: sizes().get(IMAGE, 0) > 100_000, not site.mode.startswith("process"))
+
+
+@once_per_engine
+def test_who_writes_more_than_he_may_is_evicted_and_his_files_go(site: Site) -> None:
+    within = site.running("within", FILL % "/v/f", f"{VOLUME}, {LIMIT % '4Mi'}", EMPTY % "4Mi")
+    site.pod("volume", FILL % "/v/f", VOLUME, EMPTY % "1Mi")
+    site.pod("root", FILL % "/tmp/f", LIMIT % "1Mi")
+    for name, said in (("volume", 'volume "v" exceeds'), ("root", "limit of containers 1Mi")):
+        status = site.wait(f"pod/{name}", "jsonpath={.status.reason}=Evicted")["status"]
+        assert said in status["message"]
+        assert "DisruptionTarget" not in str(status["conditions"])
+    files = site.cluster.cluster._files
+    site.comes(lambda: [e.name for e in files.glob("nodes/*/pods/*")], [within["metadata"]["uid"]])
+    assert (site.get("pods", "within")["status"]["phase"], site.events("NotEnforced")) == (
+        "Running",
+        [],
+    )
+    assert site.get("pods", "root")["status"]["containerStatuses"][0]["state"]["terminated"]
+
+
+@once_per_engine
+def test_a_token_is_for_the_one_user_of_a_pod_alone(site: Site) -> None:
+    if not site.mode.startswith("process"):
+        site.needs_root()
+    token = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+    script = f"stat -Lc '%a %u' {token}; head -c 2 {token}"
+    assert site.says(script, "securityContext: {runAsUser: 5}") == "600 5 ey"

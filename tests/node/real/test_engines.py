@@ -4,11 +4,10 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from types import ModuleType
 
 import pytest
 
-from tests.node.real import test_contract, test_disk_usage
+from tests.node.real import test_contract
 from tests.node.real.test_contract import CHOSEN
 
 pytestmark = pytest.mark.system
@@ -22,14 +21,7 @@ NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
-@pytest.mark.parametrize(
-    "suite",
-    [test_contract, test_disk_usage],
-    ids=["contract", "stock"],
-)
-def test_the_contract_with_containerd_and_without_root(
-    suite: ModuleType, chosen: str, tmp_path: Path
-) -> None:
+def test_the_contract_with_containerd_and_without_root(chosen: str, tmp_path: Path) -> None:
     around = (*APART.split(), FURNISHED, "sh") if "cri" in chosen else NOBODY
     probe = ("sh", "-c", "containerd -v && ls /usr/lib/cni" if "cri" in chosen else "runc -v")
     if (tried := subprocess.run([*around, *probe], capture_output=True, check=False)).returncode:
@@ -38,7 +30,7 @@ def test_the_contract_with_containerd_and_without_root(
         sys.executable,
         "-m",
         "pytest",
-        str(suite.__file__),
+        test_contract.__file__,
         "-q",
         "-p",
         "no:cacheprovider",
