@@ -21,7 +21,7 @@ from kube_actors.actor.messaging import wire
 from kube_actors.actor.messaging.codec import Codec, blob_reader
 from tests.actor.messaging.any_message import SHAPES, classes, damaged, messages, plain, typed_form
 from tests.actor.messaging.cattrs_wire import CattrsWire
-from tests.actor.messaging.wire_messages import Colour, Everything, Leaf
+from tests.actor.messaging.wire_messages import Colour, Leaf
 
 CATTRS = CattrsWire()
 REFUSED = "refused"
@@ -30,6 +30,7 @@ DECODE_ERRORS = (ValueError, LookupError, TypeError, StopIteration)
 """The errors that ``wire`` converts to MalformedMessage; any other is a bug in the codec."""
 
 Reader = Codec | CattrsWire
+Agree = Callable[[Codec, Any, st.DataObject], None]
 few = settings(
     max_examples=10, suppress_health_check=[HealthCheck.too_slow, HealthCheck.filter_too_much]
 )
@@ -55,41 +56,38 @@ def try_decode(implementation: Reader, header: bytes, blobs: tuple[bytes, ...]) 
     return REFUSED if list(unused_blobs) else typed_form(decoded)
 
 
-def check_decoders_agree(codec: Codec, cls: type, examples: settings) -> None:
+def check_decoders_agree(codec: Codec, value: Any, data: st.DataObject) -> None:
+    header, blobs = try_encode(CATTRS, value)
+    mutated_header = data.draw(damaged(plain(header)), "header")
+    mutated_blobs = data.draw(damaged(blobs), "blobs") if data.draw(st.booleans()) else blobs
+    if type(mutated_blobs) is not tuple:
+        mutated_blobs = blobs
+    try:
+        packed = msgpack.packb(mutated_header)
+    except (ValueError, OverflowError, TypeError):
+        return  # It has no bytes.
+    assert try_decode(codec, packed, mutated_blobs) == try_decode(CATTRS, packed, mutated_blobs)
+
+
+def check_encoders_agree(codec: Codec, value: Any, data: st.DataObject) -> None:
+    mutated = data.draw(damaged(value), "message")
+    if type(mutated) is type(value):
+        assert try_encode(codec, mutated) == try_encode(CATTRS, mutated)
+
+
+def check_all(codec: Codec, value: Any, data: st.DataObject) -> None:
+    frame = wire.encode(value)
+    assert (frame.header, frame.blobs) == try_encode(CATTRS, value)
+    assert try_decode(CATTRS, *frame) == typed_form(wire.decode(frame)) == typed_form(value)
+    check_decoders_agree(codec, value, data)
+    check_encoders_agree(codec, value, data)
+
+
+def search(agree: Agree, codec: Codec, cls: type, examples: settings) -> None:
     @examples
     @given(messages(cls), st.data())
-    def check(value: Any, data: Any) -> None:
-        header, blobs = try_encode(CATTRS, value)
-        mutated_header = data.draw(damaged(plain(header)), "header")
-        mutated_blobs = data.draw(st.just(blobs) | damaged(blobs), "blobs")
-        if type(mutated_blobs) is not tuple:
-            mutated_blobs = blobs
-        try:
-            packed = msgpack.packb(mutated_header)
-        except (ValueError, OverflowError, TypeError):
-            return  # It has no bytes.
-        assert try_decode(codec, packed, mutated_blobs) == try_decode(CATTRS, packed, mutated_blobs)
-
-    check()
-
-
-def check_encoders_agree(codec: Codec, cls: type, examples: settings) -> None:
-    @examples
-    @given(messages(cls).flatmap(damaged))
-    def check(value: Any) -> None:
-        if type(value) is cls:
-            assert try_encode(codec, value) == try_encode(CATTRS, value)
-
-    check()
-
-
-def check_round_trip(cls: type) -> None:
-    @few
-    @given(messages(cls))
-    def check(value: Any) -> None:
-        frame = wire.encode(value)
-        assert (frame.header, frame.blobs) == try_encode(CATTRS, value)
-        assert try_decode(CATTRS, *frame) == typed_form(wire.decode(frame)) == typed_form(value)
+    def check(value: Any, data: st.DataObject) -> None:
+        agree(codec, value, data)
 
     check()
 
@@ -97,9 +95,7 @@ def check_round_trip(cls: type) -> None:
 @pytest.mark.hypothesis
 @pytest.mark.parametrize("cls", SHAPES, ids=lambda cls: cls.__name__)
 def test_codec_and_cattrs_agree_on_every_shape_of_field(cls: type) -> None:
-    check_round_trip(cls)
-    check_decoders_agree(wire._codec, cls, few)
-    check_encoders_agree(wire._codec, cls, few)
+    search(check_all, wire._codec, cls, few)
 
 
 @pytest.mark.hypothesis
@@ -123,8 +119,18 @@ class Guarded:
     leaves: tuple[Leaf, ...]
 
 
-Agree = Callable[[Codec, type, settings], None]
+@message("wire.ratio")
+class Ratio:
+    ratio: float
+
+
 many = settings(few, max_examples=1000, phases=[Phase.generate], database=None)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("cls", [Guarded, Ratio])
+def test_differential_test_passes_an_intact_codec(cls: type) -> None:
+    search(check_all, Codec(), cls, settings(few, max_examples=50))
 
 
 @pytest.mark.parametrize(
@@ -139,7 +145,6 @@ def test_differential_test_detects_a_missing_type_check(
     forgotten: str, agree: Agree, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     emit_check = codecs._SourceBuilder._emit_check
-    agree(Codec(), Guarded, settings(few, max_examples=50))
 
     def skip_check(source: Any, test: str, expected: str, value: str) -> None:
         if expected == forgotten:
@@ -149,11 +154,11 @@ def test_differential_test_detects_a_missing_type_check(
 
     monkeypatch.setattr(codecs._SourceBuilder, "_emit_check", skip_check)
     with pytest.raises((AssertionError, AttributeError, TypeError)):
-        agree(Codec(), Guarded, many)
+        search(agree, Codec(), Guarded, many)
 
 
 @pytest.mark.system
 def test_differential_test_detects_a_wrong_conversion(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(codecs, "as_float", lambda _, value: value)
     with pytest.raises(AssertionError):
-        check_encoders_agree(Codec(), Everything, many)
+        search(check_encoders_agree, Codec(), Ratio, many)
