@@ -10,6 +10,7 @@ import pytest
 import kube_actors
 from kube_actors import Cluster, Timings
 from kube_actors.client.election.lazy_leases import could_tell
+from tests.cluster.few_controllers import EVICTION, only
 
 POD = """
 apiVersion: v1
@@ -64,9 +65,11 @@ async def reading(cluster: Cluster) -> list[float]:
     return times
 
 
-async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list[float]]:
+async def after_idling(
+    story: Any, idle_s: float, lazy: bool, controllers: list[str]
+) -> tuple[int, list[float]]:
     timings = Timings(lazy_leases=lazy, default_toleration_s=10, store_tick_s=0.5)
-    async with Cluster(3, 2, timings=timings) as cluster:
+    async with Cluster(3, 2, timings=timings, controllers=controllers) as cluster:
         before = await cluster.store.current_revision()
         await anyio.sleep(idle_s)
         return await cluster.store.current_revision() - before, await story(cluster)
@@ -85,20 +88,21 @@ STORIES = {
 @pytest.mark.system
 @pytest.mark.parametrize(("seed", "story"), list(enumerate([*STORIES, *STORIES])))
 def test_times_are_the_same_with_far_fewer_writes(story: str, seed: int) -> None:
-    assert_same_times(STORIES[story], seed)
+    """The first seeds show that the controllers which take no part leave the Leases alone."""
+    assert_same_times(STORIES[story], seed, [] if seed < 3 else only(*EVICTION))
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("story", STORIES)
 def test_times_are_the_same_with_new_seeds(story: str, first_seed: int) -> None:
     for seed in range(first_seed, first_seed + 5):
-        assert_same_times(STORIES[story], seed)
+        assert_same_times(STORIES[story], seed, [])
 
 
-def assert_same_times(story: Any, seed: int) -> None:
+def assert_same_times(story: Any, seed: int, controllers: list[str]) -> None:
     idle_s = 71.3 + seed % 5 * 1.7 + seed % 2 * 0.6
     run = partial(kube_actors.run, virtual_time=True, seed=seed)
-    eager, lazy = (run(after_idling, story, idle_s, lazy) for lazy in (False, True))
+    eager, lazy = (run(after_idling, story, idle_s, lazy, controllers) for lazy in (False, True))
     assert lazy[1] == pytest.approx(eager[1], abs=0.001)
     assert lazy[0] < eager[0] / 3
 

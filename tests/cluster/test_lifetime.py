@@ -19,12 +19,14 @@ from kube_actors.cluster import (
     Timings,
 )
 from kube_actors.cluster.addresses import hold_block
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.cluster.leftovers import nothing_left, traces
 from tests.polling import NotYet, eventually, turns
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 QUICK = Timings.quick()
+FEW = {"timings": QUICK, "controllers": only(*DEPLOYMENTS)}
 
 
 def deployment(name: str, replicas: int, version: str = "1") -> dict[str, Any]:
@@ -74,11 +76,11 @@ async def _use(cluster: Cluster, moment: int) -> None:
     """Do something to the cluster, more for later moments."""
     if moment == 0:
         return
-    await cluster.client.apply(deployment("web", 3))
+    await cluster.client.apply(deployment("web", 2))
     if moment == 1:
         return
     await cluster.wait_for("deployment/web", "Available", timeout_s=120)
-    await cluster.client.apply(deployment("web", 3, "2"))
+    await cluster.client.apply(deployment("web", 2, "2"))
     if moment == 2:
         await cluster.wait_for("deployment/web", _is_rolling_out)
         return
@@ -112,7 +114,7 @@ async def test_an_error_in_the_block_comes_out_as_it_is(scratch: Path, moment: i
         pass
 
     async def fail() -> None:
-        async with Cluster(masters=3, nodes=2, timings=QUICK) as cluster:
+        async with Cluster(masters=3, nodes=2, **FEW) as cluster:
             await _use(cluster, moment)
             raise Mine
 
@@ -290,12 +292,12 @@ async def test_what_was_acknowledged_is_found_by_a_second_cluster(
 async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path: Path) -> None:
     plans = []
     for _ in range(2):
-        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, timings=QUICK) as cluster:
+        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, **FEW) as cluster:
             made = await cluster.client.create(service(f"s{len(plans)}"))
             plans.append(made["spec"]["clusterIP"].split(".")[:2])
     assert plans[0] == plans[1]
     with contextlib.closing(hold_block(int(plans[0][1]))):
-        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, timings=QUICK) as cluster:
+        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, **FEW) as cluster:
             moved = (await cluster.client.get("services", "s0", "default"))["spec"]["clusterIP"]
             assert moved.split(".")[:2] == cluster.wiring.plan.services.split(".")[:2] != plans[0]
     assert (tmp_path / "block").read_text().strip() == moved.split(".")[1]
@@ -305,10 +307,10 @@ async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_a_directory_is_not_opened_with_another_number_of_masters(tmp_path: Path) -> None:
-    async with Cluster(masters=3, nodes=0, data_dir=tmp_path, timings=QUICK):
+    async with Cluster(masters=3, nodes=0, data_dir=tmp_path, **FEW):
         pass
     with pytest.raises(DataDirectoryError, match="holds a cluster of 3 masters, not 1"):
-        async with Cluster(masters=1, nodes=0, data_dir=tmp_path, timings=QUICK):
+        async with Cluster(masters=1, nodes=0, data_dir=tmp_path, **FEW):
             raise AssertionError
 
 

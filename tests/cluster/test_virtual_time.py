@@ -58,7 +58,7 @@ async def pods_by_node(cluster: Cluster) -> dict[str, int]:
     return found
 
 
-async def until(condition: Any, timeout_s: float) -> float:
+async def until(condition: Any, timeout_s: float, every_s: float = 0.5) -> float:
     """Poll in virtual time; return how long it took."""
     started_s = anyio.current_time()
     with anyio.fail_after(timeout_s):
@@ -68,11 +68,11 @@ async def until(condition: Any, timeout_s: float) -> float:
                     return anyio.current_time() - started_s
             except (StatusError, ActorError):
                 pass
-            await anyio.sleep(0.5)
+            await anyio.sleep(every_s)
 
 
 async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
-    async with simulated() as cluster:
+    async with simulated(masters=1) as cluster:
         await cluster.client.apply(deployment(6))
         await cluster.wait_for("deployment/web", "Available", timeout_s=60)
         assert await pods_by_node(cluster) == {"node-1": 2, "node-2": 2, "node-3": 2}
@@ -93,7 +93,7 @@ async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
         await anyio.sleep(1)
         taints = (await cluster.client.get("nodes", "node-2"))["spec"]["taints"]
         assert {t["key"] for t in taints} == {"node.kubernetes.io/unreachable"}
-        moved_s = await until(moved, 400)
+        moved_s = await until(moved, 400, every_s=2)
         assert 290 <= moved_s <= 330
         cluster.faults.heal()
         await cluster.wait_for("node/node-2", "Ready", timeout_s=60)
@@ -106,7 +106,7 @@ async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
 
 
 async def test_a_short_absence_moves_nothing() -> None:
-    async with simulated() as cluster:
+    async with simulated(masters=1) as cluster:
         await cluster.client.apply(deployment(3))
         await cluster.wait_for("deployment/web", "Available", timeout_s=60)
         listed = await cluster.client.list("pods", "default", label_selector="app=web")

@@ -229,12 +229,12 @@ class Numbered:
 
 
 @asynccontextmanager
-async def simulated_world(kind, *more, masters=1, controller="Deployment"):
+async def simulated_world(kind, *more, controller="Deployment", **options):
     """Yield a world whose subject is a "scripted", "coroutine" or "python" pod on node-1."""
     images = {"subject": coroutine_subject} if kind == "coroutine" else {}
     if kind == "python":
         images = {"subject": PythonImage(Path(__file__).parent, working_dir="/app")}
     objects = workload(controller), pod("peer", 2), service("peer"), *more
-    async with running(*objects, images=images, masters=masters) as (cluster, containers):
+    async with running(*objects, images=images, **options) as (cluster, containers):
         await anyio.sleep(3)
         yield World(cluster, containers)

@@ -16,6 +16,7 @@ from kube_actors.grpc import GrpcServer, Unary
 from kube_actors.node.runtimes.cri import runtime
 from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.runtimes.cri.messages import pb
+from tests.cluster.few_controllers import only
 from tests.node.whole import container, pod
 from tests.polling import NotYet, eventually, until
 
@@ -68,7 +69,8 @@ class FakeEngine:
 
     def cluster(self, **options: Any) -> Cluster:
         node = NodeSpec("cri", cri_socket=self.path)
-        return Cluster(1, [node], listen=None, timings=Timings(node_heartbeat_s=0.2), **options)
+        timings = Timings(node_heartbeat_s=0.2)
+        return Cluster(1, [node], listen=None, timings=timings, controllers=only(), **options)
 
 
 @asynccontextmanager
