@@ -10,7 +10,7 @@ from tests.kubectl.conftest import Kubectl, Up
 _NUMBERS = itertools.count(1)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Up]:
     running = Up(tmp_path_factory.mktemp("up"), "--quick", "--masters=1", "--nodes=1")
     yield running
@@ -56,7 +56,7 @@ spec:
 """
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def widgets(up: Up) -> None:
     """A custom kind, Widget in clients.example.com/v1: ``color`` is grey unless given."""
     kubectl = Kubectl(up.kubeconfig)
