@@ -115,7 +115,8 @@ async def site(directory: Path, **options: Any) -> AsyncIterator[Site]:
     pair = issue_server(authority, "api", ["127.0.0.1"], now_s=now_s, entropy=entropy)
     admin = issue_client(authority, "admin", ["system:masters"], now_s=now_s, entropy=entropy)
     tls = server_context(pair, authority.certificate_pem)
-    async with world(**options) as w, anyio.create_task_group() as tasks:
+    # OpenSSL checks the certificates that the server issues against the real date.
+    async with world(now_s=now_s, **options) as w, anyio.create_task_group() as tasks:
         listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
         port = listener.extra(SocketAttribute.local_port)
         app = create_app(w.server)

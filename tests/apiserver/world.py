@@ -124,7 +124,7 @@ class Events:
 
 @asynccontextmanager
 async def world(
-    *, members: int = 1, store: MemoryStore | None = None, **options: Any
+    *, members: int = 1, store: MemoryStore | None = None, now_s: float = EPOCH_S, **options: Any
 ) -> AsyncIterator[World]:
     """Run ``members`` store members (or use ``store``) and one apiserver with ``options``."""
     network = MemoryNetwork(1)
@@ -136,7 +136,7 @@ async def world(
         serving.set()
 
     async with (
-        ActorSystem(network, Clock(EPOCH_S), 7) as system,
+        ActorSystem(network, Clock(now_s), 7) as system,
         Supervisor(system, name="master/1") as supervisor,
         system.client("client/test") as client,
     ):

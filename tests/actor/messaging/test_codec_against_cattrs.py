@@ -119,7 +119,7 @@ class Guarded:
     leaves: tuple[Leaf, ...]
 
 
-@message("wire.ratio")
+@message("codec.ratio")
 class Ratio:
     ratio: float
 
