@@ -28,7 +28,7 @@ from kube_actors.host import (
 )
 from kube_actors.raft import Entry, HardState
 from kube_actors.serialization import make_private_directory, private_opener
-from kube_actors.store.disk.frames import ALIGNMENT, frame_size, pack_log_frame
+from kube_actors.store.disk.frames import ALIGNMENT, frame_size, pack_log_frame, written_bytes
 from kube_actors.store.disk.protocol import DiskFailed, DiskFull, DiskInUse, DiskShort
 from kube_actors.store.disk.records import (
     Boot,
@@ -266,7 +266,7 @@ class WriteAheadLog:
         """Zero everything after the last intact frame, so that garbage is not read as a write."""
         end = self._segments[-1].size
         tail = read_at(self._file, end - self._offset, self._offset)
-        if tail.strip(b"\0"):
+        if written_bytes(tail):
             self._write_or_fail(lambda: self._put(bytes(len(tail))))
 
     def _write_or_fail(self, write: Callable[[], None]) -> None:
