@@ -8,7 +8,7 @@ by Kubernetes' ClusterAuthenticationTrust controller, so that two writers never 
 from collections.abc import Mapping
 from contextlib import suppress
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.apiserver.bootstrap.objects import trust_objects
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.server import Server
@@ -43,7 +43,7 @@ async def publish_trust(server: Server, *, replace: bool) -> None:
         data = merged(old.get("data") or {}, config_map["data"], replace=replace)
         return None if data == old.get("data") else Plan(value=encode_value({**old, "data": data}))
 
-    kind, metadata = server.kinds.find("configmaps"), config_map["metadata"]
+    kind, metadata = BUILTIN.find("configmaps"), config_map["metadata"]
     entry = server.cached(kind).get(metadata["namespace"], metadata["name"])
     if entry is not None and await decide(Stored(entry.value, entry.revision)):
         # If it is deleted or changed meanwhile, that change triggers another pass.
