@@ -15,10 +15,28 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from contextlib import suppress
 from importlib import import_module
 
+LIBRARIES = ("anyio._backends._trio", "cattrs", "httpx", "jwt", "yaml")
 PRELOADED = ("cluster", "simulation", "store", "cli", "lab", "chaos", "operators")
+
+
+def warm_up() -> None:
+    """Boot a cluster, so that no fork has to generate codecs and methods or load lazy modules."""
+    import anyio
+
+    from kube_actors import Cluster
+    from kube_actors.simulation import backend_options
+
+    async def boot() -> None:
+        async with Cluster(3, 1, runtime="simulated", listen=None, seed=1):
+            pass
+
+    anyio.run(boot, backend_options=backend_options("asyncio")[1])
+    gc.collect()
+    assert threading.active_count() == 1, "a fork would lose the other threads"
 
 
 def serve(listener: socket.socket) -> socket.socket:
@@ -103,8 +121,9 @@ def main(descriptor: str, *client_command: str) -> None:
             os._exit(code or 0)
 
     gc.disable()
-    for name in ("trio", "yaml", *(f"kube_actors.{package}" for package in PRELOADED)):
+    for name in (*LIBRARIES, *(f"kube_actors.{package}" for package in PRELOADED)):
         import_module(name)
+    warm_up()
     gc.freeze()
     gc.enable()
     with socket.socket(fileno=int(descriptor)) as listener, serve(listener) as client:
