@@ -1,6 +1,7 @@
 """mkdocs hooks: generate the CLI reference and the package list, and add the top-level pages."""
 
 import ast
+import atexit
 import gc
 import html
 import inspect
@@ -14,7 +15,9 @@ from mkdocs.structure.files import File, Files
 
 from kube_actors.cli import main
 
-gc.set_threshold(200_000)  # The parsed package is millions of objects, and none is garbage.
+# The parsed package is millions of objects, and none is garbage.
+gc.set_threshold(2_000_000)
+atexit.register(gc.freeze)
 
 ROOT = Path(__file__).parent.parent
 LIBRARY = ROOT / "kube_actors"

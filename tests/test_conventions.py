@@ -51,6 +51,10 @@ AMBIENT = {
     "random.SystemRandom",
 }
 """Sources of wall time and randomness; ``secrets`` and ``random.<function>`` count too."""
+AMBIENT_WORDS = re.compile(
+    "|".join(["random", "secrets", "from (time|uuid|os) import", *map(re.escape, AMBIENT)])
+)
+"""A formatted file without any of these need not be searched."""
 
 ALLOWED = {
     "kube_actors/cluster/host_loop.py": {"random.getstate", "random.setstate"},
@@ -285,6 +289,8 @@ def test_every_module_has_a_docstring() -> None:
 def test_time_and_randomness_enter_only_where_they_are_injected() -> None:
     found = []
     for path in LIBRARY:
+        if not AMBIENT_WORDS.search(path.read_text(encoding="utf-8")):
+            continue
         tree = parsed(path)
         randomness = imports_random(tree)
         for line, name in ambient_uses(tree):
@@ -363,6 +369,7 @@ def test_no_test_sleeps_on_the_machines_clock() -> None:
 )
 def test_the_search_for_ambient_time_and_randomness_finds_it(source: str, found: list[str]) -> None:
     assert [name for _, name in ambient_uses(ast.parse(source))] == found
+    assert AMBIENT_WORDS.search(source)
 
 
 @pytest.mark.parametrize(
