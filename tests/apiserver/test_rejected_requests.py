@@ -46,6 +46,7 @@ BAD_QUERIES: list[Any] = [
     (f"{PODS}/p/log", {"tailLines": "-1"}, 422, "tailLines: Invalid value: -1"),
     (f"{PODS}/p/log", {"limitBytes": "0"}, 422, "limitBytes: Invalid value: 0"),
     (f"{PODS}/p/log", {"sinceSeconds": "0"}, 422, "sinceSeconds: Invalid value: 0"),
+    (f"{PODS}/p/log", {"sinceSeconds": "-5"}, 422, "sinceSeconds: Invalid value: -5"),
     (f"{PODS}/p/log", {"container": "x"}, 400, "container x is not valid for pod p"),
 ]
 

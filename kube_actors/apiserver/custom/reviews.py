@@ -64,11 +64,15 @@ def _successful(review: Object, version: str, uid: str) -> list[Any]:
         given = quote(str(response.get("uid") or ""))
         raise BadReview(f"failed: expected response.uid={quote(uid)}, got {given}")
     result = response.get("result") or {}
+    if not isinstance(result, dict):
+        raise BadReview("failed: response.result is not an object")
     if result.get("status") != "Success":
         state = result.get("status") or ""
         text = result.get("message") or f"response.result.status was '{state}', not 'Success'"
         raise BadReview(f"failed: {text}")
-    return list(response.get("convertedObjects") or ())
+    if not isinstance(objects := response.get("convertedObjects") or [], list):
+        raise BadReview("failed: response.convertedObjects is not a list")
+    return objects
 
 
 def _told(review: Object) -> str:

@@ -29,8 +29,8 @@ def _message(call: Call, pod: Object) -> ReadLog:
     since_s: float = -1.0
     if query.get("sinceSeconds"):
         since_s = float(query.integer("sinceSeconds") or 0)
-        if since_s == 0:
-            cause = Cause.invalid("sinceSeconds", 0, "must be greater than 0")
+        if since_s <= 0:
+            cause = Cause.invalid("sinceSeconds", int(since_s), "must be greater than 0")
             raise errors.invalid(errors.Resource("", "", "PodLogOptions"), call.name, [cause])
     elif query.get("sinceTime"):
         try:

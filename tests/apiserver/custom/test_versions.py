@@ -186,6 +186,11 @@ _SAID = "conversion webhook for stable.example.com/v1, Kind=CronTab"
             ),
             "failed: never",
         ),
+        (
+            lambda request: review({"uid": request["uid"], "result": "Success"}),
+            "failed: response.result is not an object",
+        ),
+        (lambda request: success(request, 1), "failed: response.convertedObjects is not a list"),
         (lambda request: success(request, []), "returned 0 objects, expected 1"),
         (
             lambda request: success(request, request["objects"]),
