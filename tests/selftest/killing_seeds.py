@@ -4,6 +4,8 @@ A change in the order of messages can move a seed. This command prints the first
 mutant, and its invariant; without a name it does so for all of them:
 
     kube-actors sim mutants 'votes for any log' --seeds 1000
+
+A later seed is better if its run is shorter, or if another mutant of the scenario has it too.
 """
 
 RAFT = {
@@ -88,12 +90,12 @@ STORE = {
 
 CLUSTER = {
     "schedules without being elected, and binds what is bound": (0, "pod-bound-once"),
-    "a resumed watch skips an event": (0, "watch-complete"),
+    "a resumed watch skips an event": (1, "watch-complete"),
     "patches a status without permission": (0, "components-within-rights"),
     "ignores maxUnavailable": (0, "rollout-availability"),
     "ignores maxSurge": (0, "rollout-surge"),
     "a Job ignores its pending pods": (0, "job-parallelism"),
-    "the scheduler ignores assumed pods": (0, "node-not-overcommitted"),
+    "the scheduler ignores assumed pods": (1, "node-not-overcommitted"),
     "ignores the anti-affinity of assumed pods": (0, "required-rules-kept"),
     "ignores apply conflicts": (0, "applied-field-kept"),
     "does not reserve a cluster IP": (0, "service-address-unique"),
@@ -105,7 +107,7 @@ CLUSTER = {
     "never collects dependents": (0, "dependents-go"),
     "deletes a range without yielding": (0, "steps-bounded"),
     "deletes a CRD before its objects": (1, "kinds-go-empty"),
-    "acknowledges early": (0, "acknowledged-write-kept"),
+    "acknowledges early": (1, "acknowledged-write-kept"),
     "serves consistent reads from a stale cache": (1, "registers-linearizable"),
     "expires a Lease by a remote timestamp": (1, "lease-exclusive"),
     "a master opens a corrupt log": (1, "store-history-whole"),

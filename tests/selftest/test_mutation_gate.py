@@ -87,6 +87,12 @@ def killing_runs() -> list[tuple[str, int]]:
 @pytest.mark.system
 @pytest.mark.parametrize(("scenario", "seed"), killing_runs())
 def test_killing_seed_passes_without_the_mutant(scenario: str, seed: int) -> None:
+    if scenario == "cluster-small-busy":
+        # The brief scenario is the same run with less time to converge.
+        busy, brief = find_scenario(scenario), find_scenario("cluster-small-brief")
+        assert brief.plan.settle_s < busy.plan.settle_s
+        assert evolve(brief.plan, settle_s=busy.plan.settle_s) == busy.plan
+        scenario = brief.name
     found = {finding.property for finding in shared_run(scenario, seed).findings}
     if scenario == "cluster-small-dark":
         # This scenario ends before the controllers can converge, so that must not kill a mutant.

@@ -67,10 +67,16 @@ def test_general_scenario_passes_and_reaches_the_common_coverage_points() -> Non
     assert [name for name in ALWAYS if not counts[name]] == []
 
 
-@pytest.mark.system
-def test_cluster_recovers_after_the_store_exceeds_its_quota() -> None:
+@cache
+def full_store_run() -> ClusterSimulation:
     simulation = ClusterSimulation(0, schedule=SHORT, plan=evolve(FULL, shape=SMALL.shape))
     simulation.run()
+    return simulation
+
+
+@pytest.mark.system
+def test_cluster_recovers_after_the_store_exceeds_its_quota() -> None:
+    simulation = full_store_run()
     assert violations_found(simulation) == {}
     reached = ("no room", "alarm raised", "lease expired", "history compacted", "alarm ended")
     assert [name for name in reached if not simulation.coverage[f"store: {name}"]] == []
@@ -205,10 +211,16 @@ def test_seeds_reach_all_but_three_rare_coverage_points() -> None:
     # These need a precisely timed leader change or power cut, or a very slow watch. The store
     # simulation reaches them.
     rare = {"store: request repeated", "store: watch overtaken", "store: power cut in a write"}
-    never = set(COVERAGE_POINTS) - rare
-    # The first three suffice until a change moves the seeds.
-    first = [("cluster", 10), ("cluster-crowded", 10), ("cluster-full", 12)]
-    for name, seed in [*first, *product(dict(first), (10, 11, 12))]:
+    never = {point for point in COVERAGE_POINTS if not full_store_run().coverage[point]} - rare
+    # Other tests need these runs too. They suffice until a change moves the seeds.
+    shared = [
+        ("cluster", 10),
+        ("cluster-small-crowded", 1),
+        ("cluster-small-disks", 0),
+        ("cluster-small-links", 1),
+    ]
+    others = product(("cluster", "cluster-crowded", "cluster-full"), (10, 11, 12))
+    for name, seed in [*shared, *others]:
         if never:
             never -= {point for point, count in shared_run(name, seed).events if count}
     assert never == set()
