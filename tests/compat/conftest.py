@@ -22,15 +22,15 @@ def unpack(release, directory, suffixes=""):
 
 
 @pytest.fixture(params=RELEASES)
-def stored(request, tmp_path):
+def stored(request, unpacked, tmp_path):
     """A directory with everything that `freeze.py` stored with one release."""
-    return unpack(request.param, tmp_path)
+    return shutil.copytree(unpacked(request.param), tmp_path, dirs_exist_ok=True)
 
 
 @pytest.fixture(scope="session")
 def unpacked(tmp_path_factory):
     """Return a release's directory, which all tests share and none may change."""
-    return cache(lambda release: unpack(release, tmp_path_factory.mktemp(release)))
+    return cache(lambda release: unpack(release, tmp_path_factory.mktemp("release")))
 
 
 @pytest.fixture(params=RELEASES)

@@ -1,6 +1,7 @@
 """Data of a newer format is rejected by name, and left as it was."""
 
 import hashlib
+import shutil
 
 import pytest
 from click.testing import CliRunner
@@ -11,7 +12,7 @@ from kube_actors.simulation import FaultSchedule, ScheduleError
 from kube_actors.store import CorruptLog, FileDisk, NewerFormat
 from kube_actors.store.disk import frames, records
 from kube_actors.store.state import encoding
-from tests.compat.conftest import RELEASES, unpack
+from tests.compat.conftest import RELEASES
 
 pytestmark = pytest.mark.anyio
 
@@ -33,8 +34,8 @@ def cluster(**where):
 
 
 @pytest.fixture
-def data(tmp_path):
-    return unpack(RELEASES[-1], tmp_path) / "data"
+def data(unpacked, tmp_path):
+    return shutil.copytree(unpacked(RELEASES[-1]) / "data", tmp_path / "data")
 
 
 async def rewrite_as_newer(member, constant):

@@ -54,7 +54,9 @@ class Plane:
 
         self.supervisor.start(Child(f"controllers/{master}", run))
 
-    async def until(self, condition: Any, *, timeout_s: float = 120.0) -> Any:
+    async def until(
+        self, condition: Any, *, timeout_s: float = 120.0, period_s: float = 0.05
+    ) -> Any:
         """Poll in virtual time until ``condition()`` gives something true."""
         with anyio.fail_after(timeout_s):
             while True:
@@ -64,7 +66,7 @@ class Plane:
                     found = None
                 if found:
                     return found
-                await anyio.sleep(0.05)
+                await anyio.sleep(period_s)
 
 
 @asynccontextmanager

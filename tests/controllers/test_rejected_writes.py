@@ -241,10 +241,10 @@ async def test_a_cronjob_follows_its_jobs_while_it_cannot_create_the_next() -> N
         await make(
             p, "batch/v1", "CronJob", "c", spec={"schedule": "* * * * *", "jobTemplate": job}
         )
-        (first,) = await p.until(partial(names, p, "jobs"))
+        (first,) = await p.until(partial(names, p, "jobs"), period_s=1)
         await deny(p, "CREATE", "jobs")
         before = (await p.client.get("cronjobs", "c"))["status"]
-        await p.until(partial(warnings, p, "FailedCreate"))
+        await p.until(partial(warnings, p, "FailedCreate"), period_s=1)
         await p.client.delete("jobs", first, propagation="Background")
         await anyio.sleep(2)
         assert len(before.pop("active")) == 1

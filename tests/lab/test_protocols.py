@@ -1,5 +1,7 @@
 """Correct protocols pass the lab's checkers, and every mutant is found."""
 
+from collections.abc import Sequence
+
 import pytest
 
 from kube_actors.consensus.loader import SHIPPED
@@ -117,7 +119,7 @@ def test_only_quorums_that_do_not_intersect_are_a_violation() -> None:
     assert unsafe == "election_safety"
 
 
-def assert_survives(name: str, nodes: int, seeds: range) -> None:
+def assert_survives(name: str, nodes: int, seeds: Sequence[int]) -> None:
     summary = run_seeds(load_protocol(name), seeds, Setup(nodes, keys=2))
     assert (finding := summary.finding) is None, f"seed {finding.seed}: {finding.violation}"
     # Two members of Viewstamped Replication cannot recover from a single crash.
@@ -133,7 +135,9 @@ def test_correct_protocol_survives_a_campaign(
     if nodes != 3:
         request.getfixturevalue("unaudited")
     # Viewstamped Replication keeps nothing on disk, so the faults of some seeds stall it.
-    assert_survives(name, nodes, range(10 if name == "viewstamped" else 2))
+    # The audit repeats the first seed, and EPaxos' seed 0 is by far its longer one.
+    seeds = {"viewstamped": range(10), "epaxos": (1, 0)}.get(name, range(2))
+    assert_survives(name, nodes, seeds)
 
 
 @pytest.mark.system

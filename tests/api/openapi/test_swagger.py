@@ -1,8 +1,9 @@
 """The document of OpenAPI v2 is that from which Kubernetes' official client was generated."""
 
-import inspect
 import json
 import re
+from functools import cache
+from pathlib import Path
 from typing import Any
 
 import attrs
@@ -27,8 +28,12 @@ def in_snake_case(text: str) -> str:
     return re.sub(border, lambda match: f"_{match[0]}", text).lower()
 
 
-def source_of_call(group: str, name: str) -> str:
-    return inspect.getsource(getattr(getattr(client, f"{group}Api"), name))
+@cache
+def method_sources(group: str) -> dict[str, str]:
+    """Read an API class's methods by name. Importing and inspecting them all takes ten seconds."""
+    text = (Path(client.__file__).parent / "api" / f"{in_snake_case(group)}_api.py").read_text()
+    assert f"\nclass {group}Api" in text
+    return {source.partition("(")[0]: source for source in text.split("\n    def ")[1:]}
 
 
 @pytest.mark.system
@@ -46,12 +51,10 @@ def test_every_operation_is_a_method_of_the_official_client() -> None:
             [tag] = told["tags"]
             group = "".join(word[:1].upper() + word[1:] for word in tag.split("_"))
             name = in_snake_case(told["operationId"].replace(group, "", 1))
-            source = inspect.getsource(
-                getattr(getattr(client, f"{group}Api"), f"_{name}_serialize")
-            )
+            source = method_sources(group)[f"_{name}_serialize"]
             assert f"resource_path='{path}'" in source
             assert f"method='{method.upper()}'" in source
-            assert f"\n        {told['description']}\n" in source_of_call(group, name)
+            assert f"\n        {told['description']}\n" in method_sources(group)[name]
             asked = set(re.findall(r"_query_params.append\(\('(\w+)'", source))
             mine = {each["name"] for each in told["parameters"] if each["in"] == "query"}
             assert asked - NOT_SERVED == mine, name
