@@ -60,6 +60,8 @@ class Drawing:
         return [item]
 
     def _text(self, text: str, within: tuple[str, ...]) -> Any:
+        if "~" not in text and "|" not in text:
+            return text
         if word := _WORD.fullmatch(text):
             return self._word(word[1], within)
         either = _EITHER.sub(self._either, text)

@@ -1,7 +1,7 @@
 """Asks ``requests`` of any server, and says in some lines what came of each."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from typing import Any
 
@@ -16,25 +16,29 @@ from tests.apiserver.recorded.questions import FOLDER, objects
 from tests.apiserver.recorded.requests import OTHER_UID, PAST, Asking, by_kind, every_way
 from tests.apiserver.rules.table import collection as collection_of
 
+Ways = Callable[[Object], Iterator[Asking]]
+
 OUTCOMES = FOLDER / "outcomes.json.xz"
 HEADERS = {"user-agent": "asker"}
 _IN_EVERY_WAY = 8
 _UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _GOS_OWN = re.compile(r"(?s)(?<=patch: Invalid value).*|StorageError: .* AdditionalErrorMsg: |\n.*")
 """Where Go prints a whole object, a key of its store, or a difference."""
+_VERSION = re.compile(r"(ecord \(| meta: )(\d+)\b")
+_UNCHANGED = "then: as it was"
 _THINGS = "/apis/example.com/v1/namespaces/default/things"
 _TIME = re.compile(r"20\d\d-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z| \+0000 UTC)")
 
 
-def subjects() -> dict[str, tuple[Object, list[Asking]]]:
+def subjects() -> dict[str, tuple[Object, Ways]]:
     """Return an object without metadata of each kind, and what is asked about it."""
     own = yaml.safe_load((FOLDER / "subjects.yaml").read_text())
     others = ({k: v for k, v in each.items() if k != "metadata"} for each in objects().values())
-    found: dict[str, tuple[Object, list[Asking]]] = {}
+    found: dict[str, tuple[Object, Ways]] = {}
     for number, valid in enumerate((*own, *others)):
         ways = every_way if number < _IN_EVERY_WAY else by_kind
         name = f"{valid['kind']}.{valid['apiVersion'].rpartition('/')[0]}".rstrip(".")
-        found.setdefault(name, (valid, list(ways(valid))))
+        found.setdefault(name, (valid, ways))
     return found
 
 
@@ -60,41 +64,62 @@ async def define(client: httpx.AsyncClient, kind: str, spec: Object, status: Obj
 
 
 async def outcomes(
-    client: httpx.AsyncClient, valid: Object, ways: list[Asking]
+    client: httpx.AsyncClient, valid: Object, ways: Ways, *, reuse: bool = False
 ) -> dict[str, list[str]]:
-    """Ask in each way, about an object of its own."""
-    # Events of two groups are the same objects.
-    prefix = f"subject-{len(valid['apiVersion'])}"
-    return {
-        str(way): await _outcome(client, valid, f"{prefix}-{n}", way) for n, way in enumerate(ways)
-    }
+    """Ask in each way, about an object of its own.
 
-
-async def _outcome(client: httpx.AsyncClient, valid: Object, name: str, way: Asking) -> list[str]:
-    """Return the answer's code and what it says, then what there is of the object afterwards."""
+    With ``reuse``, an object that a request has left as it was also serves the next one. That is
+    for virtual time, because an outcome can depend on the object's age.
+    """
     collection = _THINGS if valid["kind"] == "Thing" else collection_of(valid)
-    path, body = f"{collection}/{name}", way.body
-    before = {"name": name, "uid": OTHER_UID, "resourceVersion": "1"}
-    if way.state != "absent":
-        metadata = {"name": name, "labels": {"a": "old", "of": name}}
-        metadata |= {"finalizers": ["a.b/held"]} if way.state == "going" else {}
-        await client.post(collection, json=valid | {"metadata": metadata})
-        if way.state == "going":
-            await client.delete(f"{path}?gracePeriodSeconds=0")
-        found = await client.get(path)
-        assert found.is_success, found.text
-        stored = found.json()
-        before = stored["metadata"]
-        whole = way.method == "PUT" and way.below in ("", "/status") and isinstance(body, dict)
-        if whole and "spec" in stored:
-            body = body | {"spec": stored["spec"]}
+    found, untouched = {}, {}
+    for number, way in enumerate(ways(valid)):
+        # Events of two groups are the same objects.
+        name = f"subject-{len(valid['apiVersion'])}-{number}"
+        stored = untouched.pop(way.state, None)
+        stored = stored or await _prepare(client, collection, valid, name, way.state)
+        found[str(way)] = lines = await _outcome(client, collection, stored, way)
+        if reuse and lines[-1] == _UNCHANGED:
+            untouched[way.state] = stored
+    return found
+
+
+async def _prepare(
+    client: httpx.AsyncClient, collection: str, valid: Object, name: str, state: str
+) -> Object:
+    """Bring an object into a state, and return it; for an absent one, made-up metadata."""
+    if state == "absent":
+        return {"metadata": {"name": name, "uid": OTHER_UID, "resourceVersion": "1"}}
+    metadata = {"name": name, "labels": {"a": "old", "of": name}}
+    metadata |= {"finalizers": ["a.b/held"]} if state == "going" else {}
+    await client.post(collection, json=valid | {"metadata": metadata})
+    if state == "going":
+        await client.delete(f"{collection}/{name}?gracePeriodSeconds=0")
+    found = await client.get(f"{collection}/{name}")
+    assert found.is_success, found.text
+    return found.json()
+
+
+async def _outcome(
+    client: httpx.AsyncClient, collection: str, stored: Object, way: Asking
+) -> list[str]:
+    """Return the answer's code and what it says, then what there is of the object afterwards."""
+    before, body = stored["metadata"], way.body
+    name = before["name"]
+    path = f"{collection}/{name}"
+    whole = way.method == "PUT" and way.below in ("", "/status") and isinstance(body, dict)
+    if whole and "spec" in stored:
+        body = body | {"spec": stored["spec"]}
 
     def filled(text: str) -> str:
         text = text.replace("$name", name).replace("$uid", before["uid"])
         return text.replace("$version", before["resourceVersion"])
 
+    def own_version(found: re.Match[str]) -> str:
+        return f"{found[1]}$version" if found[2] == before["resourceVersion"] else found[0]
+
     def general(line: str) -> str:
-        line = re.sub(rf"(?<=ecord \(| meta: ){before['resourceVersion']}\b", "$version", line)
+        line = _VERSION.sub(own_version, line)
         line = line.replace(name, "$name").replace(OTHER_UID, "$other")
         line = _UID.sub("$new", line.replace(before["uid"], "$uid"))
         return _TIME.sub(lambda found: "$past" if found[0][:10] == PAST[:10] else "$time", line)
@@ -103,7 +128,7 @@ async def _outcome(client: httpx.AsyncClient, valid: Object, name: str, way: Ask
     where = collection if way.below is None else path + way.below
     got = await client.request(
         way.method,
-        client.base_url.copy_with(raw_path=f"{where}?{filled(way.query)}".encode()),
+        f"{where}?{filled(way.query)}",
         content=filled(sent) if body is not None or way.method == "PATCH" else "",
         headers={"content-type": way.content_type, "accept": way.accept},
     )
@@ -117,7 +142,7 @@ def _answer(got: httpx.Response, before: Object) -> Iterator[str]:
     media = got.headers.get("content-type", "").partition(";")[0]
     if media not in ("application/json", "application/yaml"):
         return
-    body = got.json() if "json" in media else yaml.safe_load(got.text)
+    body = got.json() if "json" in media else yaml.load(got.text, yaml.CSafeLoader)
     if got.is_error:
         # Why a body cannot be read is said by Go's parsers there, and by others here.
         told = got.status_code not in (400, 406, 415)
@@ -136,7 +161,7 @@ def _answer(got: httpx.Response, before: Object) -> Iterator[str]:
 
 def _changes(obj: Object, before: Object) -> Iterator[str]:
     if obj["metadata"]["resourceVersion"] == before["resourceVersion"]:
-        yield "then: as it was"
+        yield _UNCHANGED
     else:
         yield from (f"then: {each}" for each in _facts(obj["metadata"]))
 

@@ -3,6 +3,7 @@
 httpx's own path through URLs, cookies, authentication and redirects takes a third of their time.
 """
 
+from functools import cached_property
 from typing import Any
 from urllib.parse import quote, unquote, urlencode
 
@@ -13,18 +14,38 @@ import orjson
 _UNESCAPED = "!$%&'()*+,/:;=?@[]"
 
 
+class _ReadResponse(httpx.Response):
+    """A response whose body is at hand, and so needs no stream or decoder."""
+
+    default_encoding = "utf-8"
+
+    def __init__(self, status: int, headers: list[tuple[bytes, bytes]], content: bytes) -> None:
+        self.status_code = status
+        self.extensions = {}
+        self._raw_headers = headers
+        self._content = content
+
+    @cached_property
+    def headers(self) -> httpx.Headers:
+        return httpx.Headers(self._raw_headers, encoding="utf-8")
+
+    def json(self) -> Any:
+        return orjson.loads(self._content)
+
+
 class DirectClient(httpx.AsyncClient):
     """Reads each response whole. Only the options that ``request`` names have an effect."""
 
     def __init__(self, app: Any, headers: dict[str, str]) -> None:
         super().__init__(transport=httpx.ASGITransport(app), base_url="https://x", headers=headers)
+        del self.headers["accept-encoding"]
         self._app = app
         self._defaults = [(b"host", b"x"), *((k.lower(), v) for k, v in self.headers.raw)]
 
     async def request(
         self,
         method: str,
-        url: httpx.URL | str,
+        url: str,
         *,
         content: str | bytes | None = None,
         json: Any = None,
@@ -32,8 +53,7 @@ class DirectClient(httpx.AsyncClient):
         headers: Any = None,
         **_: Any,
     ) -> httpx.Response:
-        target = quote(url, _UNESCAPED) if isinstance(url, str) else url.raw_path.decode()
-        path, _mark, query = target.partition("?")
+        path, _mark, query = quote(url, _UNESCAPED).partition("?")
         body = content.encode() if isinstance(content, str) else content or b""
         defaults = self._defaults
         if json is not None:
@@ -72,4 +92,4 @@ class DirectClient(httpx.AsyncClient):
         await self._app(scope, receive, send)
         start, *parts = sent
         content = b"".join(part.get("body", b"") for part in parts)
-        return httpx.Response(start["status"], headers=start["headers"], content=content)
+        return _ReadResponse(start["status"], start["headers"], content)

@@ -55,9 +55,9 @@ async def _history(client: httpx.AsyncClient, collection: str, seed: int) -> lis
     """Return each step: its way, the answer's code and causes, and the object afterwards."""
     random, choices, name = Random(seed), CHOICES[collection], f"history-{seed}"
     path, steps = f"{collection}/{name}", []
+    found = await client.get(path)
     for _ in range(STEPS):
         way, manager = random.choice(_WAYS), random.choice("abc")
-        found = await client.get(path)
         body = _drawn(choices, random, way)
         body["metadata"]["name"] = name
         part = "/status" * (random.random() < 0.25 and "status" in choices and found.is_success)
@@ -74,13 +74,13 @@ async def _history(client: httpx.AsyncClient, collection: str, seed: int) -> lis
         )
         causes = (got.json().get("details") or {}).get("causes") or () if got.is_error else ()
         told = sorted({f"{each.get('field')} {each.get('reason')}" for each in causes})
-        after = _general((await client.get(path)).json())
+        found = await client.get(path)
         steps.append(
             {
                 "asked": f"{way}{part} by {manager}",
                 "code": got.status_code,
                 "causes": told,
-                "after": after,
+                "after": _general(found.json()),
             }
         )
     return steps

@@ -3,10 +3,10 @@
 The same code asks a real kube-apiserver, whose answers are kept, and ours.
 """
 
-import copy
 import lzma
 import re
 from collections.abc import Awaitable, Callable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -35,9 +35,15 @@ def objects() -> dict[str, Object]:
     return {each["metadata"]["name"]: each for each in every}
 
 
+@cache
+def recording(path: Path) -> Any:
+    """Return the content of a compressed JSON file, which callers share."""
+    return orjson.loads(lzma.decompress(path.read_bytes()))
+
+
 def recorded(name: str) -> list[tuple[Question, list[str]]]:
     """Return what was asked about an object, each with what kube-apiserver said."""
-    return orjson.loads(lzma.decompress(ANSWERS.read_bytes()))[name]
+    return recording(ANSWERS)[name]
 
 
 def spelled(name: str, question: Question) -> str:
@@ -70,7 +76,7 @@ async def answers(ask: Ask, valid: Object, questions: list[Question]) -> list[li
 
 
 def _changed(body: Object, place: list[str | int], value: Any) -> Object:
-    body = tree = copy.deepcopy(body)
+    body = tree = orjson.loads(orjson.dumps(body))
     if not place:
         return body
     for step in place[:-1]:

@@ -16,10 +16,18 @@ import pytest
 
 from kube_actors.apiserver import StaticToken, create_app
 from tests.apiserver.custom.kinds import site
+from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.recorded.asking import HEADERS, OUTCOMES, furnish, outcomes, subjects
 from tests.apiserver.recorded.direct_client import DirectClient
 from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes, histories
-from tests.apiserver.recorded.questions import FOLDER, answers, objects, recorded, spelled
+from tests.apiserver.recorded.questions import (
+    FOLDER,
+    answers,
+    objects,
+    recorded,
+    recording,
+    spelled,
+)
 from tests.apiserver.world import world
 
 pytestmark = pytest.mark.system
@@ -38,7 +46,7 @@ def known_differences() -> dict[str, str]:
 @pytest.mark.parametrize("name", OBJECTS)
 async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name: str) -> None:
     asked, known = recorded(name), known_differences()
-    async with world() as w:
+    async with world(store=MemoryStore()) as w:
         found = await answers(w.ask, OBJECTS[name], [question for question, _ in asked])
     for (question, wanted), got in zip(asked, found, strict=True):
         text = spelled(name, question)
@@ -52,7 +60,8 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
 @asynccontextmanager
 async def asker(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
     """Give an administrator's client at the HTTP door of a server that can serve custom kinds."""
-    async with site(static_tokens={"t": StaticToken("admin", ("system:masters",))}, **options) as w:
+    tokens = {"t": StaticToken("admin", ("system:masters",))}
+    async with site(store=MemoryStore(), static_tokens=tokens, **options) as w:
         headers = HEADERS | {"authorization": "Bearer t"}
         async with DirectClient(create_app(w.server), headers) as client:
             yield client
@@ -67,10 +76,10 @@ def known_outcomes() -> re.Pattern[str]:
 @pytest.mark.anyio
 @pytest.mark.parametrize("kind", SUBJECTS)
 async def test_a_request_in_any_way_has_the_outcome_that_it_had_there(kind: str) -> None:
-    wanted, known = orjson.loads(lzma.decompress(OUTCOMES.read_bytes()))[kind], known_outcomes()
+    wanted, known = recording(OUTCOMES)[kind], known_outcomes()
     async with asker() as client:
         await furnish(client)
-        found = await outcomes(client, *SUBJECTS[kind])
+        found = await outcomes(client, *SUBJECTS[kind], reuse=True)
     assert found.keys() == wanted.keys()
     for way, got in found.items():
         assert "Internal error" not in "".join(got), way

@@ -29,7 +29,7 @@ def _facts(lines: list[str]) -> set[str]:
 
 def differences(got: list[str], recorded: list[str]) -> Iterator[str]:
     """Give a line for each; of another verdict only that, with the refusal."""
-    if recorded == [PANIC]:
+    if recorded in (got, [PANIC]):
         return
     ours, theirs = _facts(got), _facts(recorded)
     if got[0] != recorded[0]:

@@ -7,6 +7,7 @@ A subject is a file of choices (see ``tests.drawing``): ``fixed`` objects for al
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -125,10 +126,14 @@ def _lines(got: httpx.Response, whole: bool) -> list[str]:
         lines += f"{body.get('reason')}: {body.get('message')}".split("\n")
     elif whole and got.is_success:
         lines += sorted(_members(body, ""))
-    text = "\0".join(lines)
+    return list(map(_masked, lines))
+
+
+@lru_cache(maxsize=10_000)
+def _masked(line: str) -> str:
     for pattern, mask in _MASKS.items():
-        text = re.sub(pattern, mask, text)
-    return text.split("\0")
+        line = re.sub(pattern, mask, line)
+    return line
 
 
 def _members(value: Any, path: str) -> Iterator[str]:
