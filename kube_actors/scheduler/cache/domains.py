@@ -33,14 +33,14 @@ class Span:
     def domain_of(self, node: NodeInfo) -> str | None:
         """Return the node's domain, or None if the node is not eligible."""
         labels = node.labels
-        if any(key not in labels for key in self.beside):
+        if self.key not in labels or any(key not in labels for key in self.beside):
             return None
         needs = self.needs
         if needs and not allows(needs.node_selector, needs.required_terms, labels, node.name):
             return None
         if self.tolerated is not None and repelled(self.tolerated, node.taints):
             return None
-        return labels.get(self.key)
+        return labels[self.key]
 
 
 class Region:

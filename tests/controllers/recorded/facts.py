@@ -5,6 +5,7 @@ Names that were drawn, times and addresses are masked, and lists have no order.
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Any
 
 from kube_actors.client import Client
@@ -41,6 +42,7 @@ def lines_of(value: Any, path: str) -> Iterator[str]:
         yield f"{path}={value}"
 
 
+@lru_cache(maxsize=10_000)
 def masked(line: str) -> str:
     for pattern, mask in _MASKS.items():
         line = re.sub(pattern, mask, line)

@@ -7,7 +7,7 @@ A subject is a file of choices in ``drawn/`` (see ``tests.drawing``): how each w
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from random import Random
 
@@ -36,10 +36,13 @@ History = list[tuple[str, list[str]]]
 """For each round what was done, and some lines on how things stand."""
 
 
-async def histories(cluster: Cluster, subject: str) -> dict[str, History]:
-    """Return that of each workload."""
+async def histories(
+    cluster: Cluster, subject: str, without: Container[str] = ()
+) -> dict[str, History]:
+    """Return that of each workload, except those named in ``without``."""
     choices = _USUAL | choices_in(FOLDER / f"drawn/{subject}.yaml")
     draws = {f"w{n}": Drawing(Random(n), choices["words"]) for n in range(choices["workloads"])}
+    draws = {name: draw for name, draw in draws.items() if name not in without}
     found: dict[str, History] = {name: [] for name in draws}
     await cluster.client.create(whole(f"namespace/{NAMESPACE}", {}))
     await anyio.sleep(2)
@@ -62,7 +65,7 @@ async def _standing(client: Client, kinds: str, told: str) -> dict[str, list[str
     for kind in (*kinds.split(), "pods"):
         for obj in (await client.list(kind, NAMESPACE))["items"]:
             if owner := _WORKLOAD.search(obj["metadata"]["name"]):
-                own = (_pod(obj),) if kind == "pods" else _told(kind, obj, told)
+                own = (_pod(obj),) if kind == "pods" else _told(kind, obj, re.compile(told))
                 lines.update((owner[0], masked(_HASH.sub("X", line))) for line in own)
     found: dict[str, list[str]] = {}
     for (name, line), count in lines.items():
@@ -70,12 +73,11 @@ async def _standing(client: Client, kinds: str, told: str) -> dict[str, list[str
     return found
 
 
-def _told(kind: str, obj: Object, told: str) -> Iterator[str]:
+def _told(kind: str, obj: Object, told: re.Pattern[str]) -> Iterator[str]:
     notes = obj["metadata"].get("annotations") or {}
     revision = notes.get("deployment.kubernetes.io/revision") if kind == "replicasets" else ""
-    for line in lines_of(obj, ""):
-        if re.match(told, line):
-            yield f"{kind}/{obj['metadata']['name']}{f'@{revision}' if revision else ''} {line}"
+    for line in filter(told.match, lines_of(obj, "")):
+        yield f"{kind}/{obj['metadata']['name']}{f'@{revision}' if revision else ''} {line}"
 
 
 def _pod(pod: Object) -> str:

@@ -10,6 +10,7 @@ from kube_actors import Cluster
 from kube_actors.actor import Clock
 from tests.controllers.recorded.facts import facts
 from tests.controllers.recorded.histories import NODES, SUBJECTS, histories
+from tests.controllers.recorded.replaying import replay_cluster
 from tests.controllers.recorded.telling import FOLDER, STORIES, tell
 
 pytestmark = pytest.mark.system
@@ -60,10 +61,12 @@ async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
 @pytest.mark.anyio
 @pytest.mark.parametrize("subject", SUBJECTS)
 async def test_a_workload_stands_after_each_round_as_it_did_in_kubernetes(subject: str) -> None:
-    async with Cluster(
-        1, NODES, runtime="simulated", dns=False, listen=None, seed=1, clock=Clock(1.8e9)
-    ) as cluster:
-        ours = await histories(cluster, subject)
+    # These would watch every pod and have nothing to do.
+    idle = ["-pod-garbage-collector", "-ephemeral-volume"]
+    if subject not in ("owners", "sets"):
+        idle.append("-garbage-collector")
+    async with replay_cluster(NODES, idle) as cluster:
+        ours = await histories(cluster, subject, without=known_differences(subject))
     runs = orjson.loads(lzma.decompress((FOLDER / f"drawn/{subject}.json.xz").read_bytes()))
     parted = {}
     for name, history in ours.items():
@@ -75,5 +78,4 @@ async def test_a_workload_stands_after_each_round_as_it_did_in_kubernetes(subjec
             if [done, lines] != [theirs[0][0], _without_start_at_rest(theirs[0][1])]:
                 parted[name] = (number, done, set(lines) ^ set(theirs[0][1]))
                 break
-    known = known_differences(subject)
-    assert {name: how for name, how in parted.items() if name not in known} == {}
+    assert parted == {}

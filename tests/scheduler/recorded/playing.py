@@ -57,7 +57,8 @@ async def _create(client: Client, what: str, name: str, obj: Any, namespace: str
     version, kind = what.split()
     metadata = {**obj.get("metadata", {}), "name": name, "namespace": namespace}
     await client.create({**obj, "apiVersion": version, "kind": kind, "metadata": metadata})
-    if "status" in obj:
+    # Only a Node keeps the status that it is created with.
+    if "status" in obj and kind != "Node":
         status = {"status": obj["status"]}
         await client.patch(kind, name, status, namespace or None, subresource="status")
 

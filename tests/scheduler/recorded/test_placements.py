@@ -5,14 +5,14 @@ import lzma
 import orjson
 import pytest
 
-from kube_actors import Cluster
+from tests.controllers.recorded.replaying import replay_cluster
 from tests.scheduler.recorded.playing import OUTCOMES, play
 
 
 @pytest.mark.system
 @pytest.mark.anyio
 async def test_a_pod_goes_where_kube_scheduler_might_have_put_it() -> None:
-    async with Cluster(1, 0, runtime="simulated", dns=False, listen=None, seed=1) as cluster:
+    async with replay_cluster(nodes=0) as cluster:
         cluster.chaos("kill", "controllers/1")
         ours = await play(cluster.client)
     recorded = orjson.loads(lzma.decompress(OUTCOMES.read_bytes()))
