@@ -4,7 +4,7 @@ import os
 import re
 import select
 import signal
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -31,11 +31,13 @@ class Channel:
     Raises Unsupported if the interpreter does not start.
     """
 
-    def __init__(self, invocation: Invocation, env: Mapping[str, str], output: Path) -> None:
+    def __init__(
+        self, invocation: Invocation, env: Mapping[str, str], preload: Sequence[str], output: Path
+    ) -> None:
         self._group = 0
         self._tail = b""
         self._output = open(output, "w+b", buffering=0)  # noqa: SIM115
-        self._socket, last_error = fork_guest(invocation, env)
+        self._socket, last_error = fork_guest(invocation, env, preload)
         self._poll = select.poll()
         self._poll.register(self._socket, select.POLLIN)
         try:

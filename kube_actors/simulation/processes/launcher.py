@@ -2,6 +2,7 @@
 
 import _socket
 import atexit
+import marshal
 import os
 import re
 import shlex
@@ -175,13 +176,13 @@ _templates: dict[object, _Template] = {}
 
 
 def fork_guest(
-    invocation: Invocation, env: Mapping[str, str]
+    invocation: Invocation, env: Mapping[str, str], preload: Sequence[str]
 ) -> tuple[socket.socket, Callable[[], str]]:
     """Start a guest process. Raises OSError.
 
     Returns the channel to it, and a function that gives the interpreter's last error message. Only
     the variables of ``env`` that affect imports are passed on, so that more guests can be forked
-    from the same preloaded template process.
+    from the same preloaded template process, which first imports the modules ``preload``.
     """
     env = {name: value for name, value in env.items() if name.startswith(IMPORT_VARIABLES)}
     key = (invocation.interpreter, invocation.search_path, os.getcwd(), frozenset(env.items()))
@@ -192,6 +193,8 @@ def fork_guest(
     if len(_templates) > _TEMPLATES_MAX:
         _templates.pop(next(iter(_templates))).close()
     ours, theirs = _socket_pair()
+    body = marshal.dumps(list(preload), 4)
+    ours.sendall(len(body).to_bytes(4) + body)
     # If the template is dead, the caller finds the channel closed.
     with closing(theirs), suppress(BrokenPipeError, ConnectionResetError):
         socket.send_fds(template.control, [b"f"], [theirs.fileno()])

@@ -22,6 +22,7 @@ from kube_actors.simulation.network import (
 )
 from kube_actors.simulation.processes.channel import Channel, Unsupported
 from kube_actors.simulation.processes.launcher import Invocation
+from kube_actors.simulation.processes.leading_imports import leading_imports
 from kube_actors.simulation.processes.lock_waiters import LockWaiters
 from kube_actors.simulation.processes.output import AddressFilter
 from kube_actors.simulation.processes.socket_table import SocketTable
@@ -129,7 +130,9 @@ class GuestProcess:
         """
         # The iteration order of the program's sets is part of a run.
         env = {"PYTHONHASHSEED": "0", **env}
-        self._open_channel = partial(Channel, invocation, env)
+        # A pod's log must show what a library prints while it is imported.
+        preload = leading_imports(invocation) if self._spec["is_operator"] else []
+        self._open_channel = partial(Channel, invocation, env, preload)
         self._spec |= {
             "target": invocation.target,
             "is_module": invocation.is_module,

@@ -7,6 +7,13 @@ only while the host waits. The host starts ``__main__.py`` by its path.
 
 from .builtin_types import replace_methods
 from .file_locks import LOCK_FUNCTIONS, LockRequest
-from .origins import IMPORT_VARIABLES, location
+from .origins import IMPORT_VARIABLES, LIBRARIES, location
 
-__all__ = ["IMPORT_VARIABLES", "location", "LOCK_FUNCTIONS", "LockRequest", "replace_methods"]
+__all__ = [
+    "IMPORT_VARIABLES",
+    "LIBRARIES",
+    "location",
+    "LOCK_FUNCTIONS",
+    "LockRequest",
+    "replace_methods",
+]

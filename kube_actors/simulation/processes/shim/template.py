@@ -1,6 +1,7 @@
 """The template process: it installs the shim, preloads libraries and forks one guest per request.
 
 Guests report the libraries that they import, and the template imports those before its next fork.
+The host names those with which an operator begins, so that not even its first start imports them.
 The guest's own code is never preloaded, so every start runs it from the top.
 """
 
@@ -16,6 +17,7 @@ import signal
 import sys
 import tempfile
 from contextlib import suppress
+from importlib.util import find_spec
 from typing import Any
 
 from . import container, descriptors, entropy, hashes, interception, processes, signals, sockets
@@ -50,7 +52,7 @@ def serve(descriptor: int, search_path: str) -> None:
             channel = int.from_bytes(rights[0][2][:4], sys.byteorder)
             names = os.pread(imported.fileno(), 1 << 24, offset).rpartition(b"\n")[0]
             offset += len(names)
-            _preload(names.decode().split())
+            _preload([*names.decode().split(), *filter(_is_new_library, receive(channel))])
             if (guest := _real_fork()) == 0:
                 control.close()
                 spec = _become_guest(channel)
@@ -80,6 +82,11 @@ def _next_request(control: _socket.socket, guests: set[int]) -> list[tuple[int, 
         return control.recvmsg(1, _socket.CMSG_LEN(4))[1]
     finally:
         signal.signal(signal.SIGCHLD, previous or signal.SIG_DFL)
+
+
+def _is_new_library(name: str) -> bool:
+    spec = None if name in sys.modules else find_spec(name.partition(".")[0])
+    return bool(spec and spec.origin and is_library(spec.origin)) and "__main__" not in name
 
 
 def _preload(names: list[str]) -> None:
