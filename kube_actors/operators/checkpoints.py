@@ -60,6 +60,8 @@ class Checkpoints(runner.Forks[Record]):
         self._fault_free = fault_free
         self._mask = mask
         points = {0, *steps} if steps and can_fork(test) else ()
+        for fault, _ in FAULTS.values() if points else ():
+            str(fault)  # This imports and generates code, which every fork would do again.
         if isinstance(test.operator, Command):
             points = {0} if points and not _lacked_namespaces(fault_free) else ()
             super().__init__(lambda: _CommandRun(copy(test), fault_free, mask), points)
@@ -124,8 +126,6 @@ class _CommandRun(OperatorRun):
         observer = self._observer
         self._loop.call_later(_SETTLE_S, self._note_settled)
         await anyio.sleep(_REACTION_S)
-        for fault, _ in FAULTS.values():
-            str(fault)  # This imports and generates code, which every fork would do again.
         gc.freeze()  # A collection in a fork would copy every page.
         gc.set_threshold(_GC_THRESHOLD)
         ready_s = observer.elapsed_s

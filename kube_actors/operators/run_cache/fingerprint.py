@@ -161,22 +161,25 @@ class _Files:
         process = run_child(command, env=self._env, timeout_s=60)
         process.check_returncode()
         for entry in map(Path, os.fsdecode(process.stdout).splitlines()):
-            self.add_tree(entry)
+            # The standard library's directory holds the base installation's packages. If they can
+            # be imported, they have an entry of their own.
+            is_standard = (entry / "os.py").exists()
+            self.add_tree(entry, without="site-packages" if is_standard else "")
             for link in sorted(entry.glob("*.dist-info/direct_url.json")):
                 with suppress(ValueError, KeyError):
                     origin = json.loads(link.read_bytes())
                     if origin["dir_info"]["editable"]:
                         self.add_tree(Path(unquote(urlsplit(origin["url"]).path)))
 
-    def add_tree(self, root: Path) -> None:
-        """Add a file, or every file below a directory."""
-        paths = list(islice(self._walk(os.path.realpath(root)), _FILES_MAX + 1))
+    def add_tree(self, root: Path, without: str = "") -> None:
+        """Add a file, or every file below a directory, except under the name ``without``."""
+        paths = list(islice(self._walk(os.path.realpath(root), without), _FILES_MAX + 1))
         if len(paths) > _FILES_MAX:
             raise UnknownInputs(f"{root} has more than {_FILES_MAX:,} files")
         read_max = _READ_BYTES_MAX if len(paths) <= _READ_FILES_MAX else -1
         self.stamps |= {path: _stamp(path, read_max) for path in paths if path not in self.stamps}
 
-    def _walk(self, root: str) -> Iterator[str]:
+    def _walk(self, root: str, without: str) -> Iterator[str]:
         """Yield the files under ``root``, following symbolic links and leaving out known outputs.
 
         Each directory is added to ``_skipped``, so that no walk enters it again.
@@ -194,7 +197,8 @@ class _Files:
                 pending += sorted(
                     (os.path.realpath(entry) if entry.is_symlink() else entry.path, entry.is_dir())
                     for entry in entries
-                    if not (_OUTPUTS.fullmatch(entry.name) or _REPORT.fullmatch(entry.name))
+                    if entry.name != without
+                    and not (_OUTPUTS.fullmatch(entry.name) or _REPORT.fullmatch(entry.name))
                 )
 
 
