@@ -2,13 +2,12 @@
 
 import json
 import subprocess
-import sys
 
 import pytest
 
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
-from tests.namespaces import offline
+from tests.testing.interpreter import offline_module
 
 pytestmark = pytest.mark.system
 
@@ -64,7 +63,7 @@ def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, tmp_path):
     for name, value in (FILES | {"filename": manifests}).items():
         (tmp_path / name).write_text(json.dumps(value), encoding="utf-8")
         words.append(f"--{name}={tmp_path / name}")
-    command = [*offline(), sys.executable, "-m", "kube_actors", *words]
+    command = [*offline_module("kube_actors"), *words]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == len(findings), done.stderr
     assert [found["property"] for found in json.loads(done.stdout)["findings"]] == findings

@@ -9,10 +9,16 @@ from pathlib import Path
 import pytest
 
 from tests.compat.conftest import RELEASES
+from tests.testing.interpreter import preloaded_python
 
 ROOT = Path(__file__).parents[2]
 PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not trio"]
 """Today's examples run on trio too."""
+CONFTEST = """
+from kube_actors.testing import world
+world.SHRINK_RUNS_MAX = 1
+"""
+"""No example looks at the schedule that a failure is shrunk to."""
 SAME_OBJECTS = """
 import sys
 exec(sys.argv[1], old := {})
@@ -76,13 +82,15 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
             command = [str(path)]
         run(command, path.parent)
     if tests:
+        (tmp_path / "examples" / "conftest.py").write_text(CONFTEST, encoding="utf-8")
         run([*PYTEST, *tests], tmp_path / "examples")
     if operators:
         run(["-c", f"import {', '.join(operators)}"], tmp_path / "examples" / "operators")
 
 
 def run(command, directory):
+    python = sys.executable if command[0] == "-c" else preloaded_python()
     done = subprocess.run(
-        [sys.executable, *command], cwd=directory, capture_output=True, text=True, check=False
+        [python, *command], cwd=directory, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.testing.interpreter import preloaded_pytest
+
 ROOT = Path(__file__).parent.parent.parent
 EXAMPLES = ROOT / "examples"
 SAYS = {
@@ -19,7 +21,7 @@ TESTS = {"chaos_test.py": 2, "lost_answer_test.py": 4, "operator_test.py": 2}
 
 def run(*command: str) -> str:
     done = subprocess.run(
-        [sys.executable, *command],
+        command,
         cwd=ROOT,
         capture_output=True,
         text=True,
@@ -34,13 +36,15 @@ def run(*command: str) -> str:
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 @pytest.mark.parametrize("name", sorted(SAYS))
 def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
-    said = run("-W", "error", str(EXAMPLES / name), backend)
+    said = run(sys.executable, "-W", "error", str(EXAMPLES / name), backend)
     assert [text for text in SAYS[name] if text not in said] == []
 
 
 @pytest.mark.system
 def test_the_examples_that_are_tests_pass() -> None:
-    said = run("-m", "pytest", "-rp", "-p", "no:cacheprovider", *(f"examples/{n}" for n in TESTS))
+    said = run(
+        *preloaded_pytest(), "-rp", "-p", "no:cacheprovider", *(f"examples/{n}" for n in TESTS)
+    )
     assert {name: said.count(f"PASSED examples/{name}::") for name in TESTS} == TESTS
 
 

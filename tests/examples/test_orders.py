@@ -3,12 +3,11 @@
 import json
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-from tests.namespaces import offline
+from tests.testing.interpreter import offline_module
 
 pytestmark = [pytest.mark.system("redis-server"), pytest.mark.timeout(900)]
 
@@ -30,14 +29,7 @@ def chaos_run(images, names, requests="requests.yaml"):
     # At this rate the worker always has a task that a fault can interrupt.
     command += " --rate 2 --masters 1 --nodes 1 --repeats 0 --schedule - --json"
     done = subprocess.run(
-        [
-            *offline(),
-            sys.executable,
-            "-m",
-            "kube_actors",
-            *command.split(),
-            f"--requests={requests}",
-        ],
+        [*offline_module("kube_actors"), *command.split(), f"--requests={requests}"],
         input=json.dumps({"format": 1, "faults": entries}),
         cwd=FOLDER,
         capture_output=True,

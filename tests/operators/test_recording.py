@@ -2,7 +2,6 @@
 
 import shutil
 import subprocess
-import sys
 
 import pytest
 import yaml
@@ -19,9 +18,9 @@ from kube_actors.operators.scenario_recorder.scenario import _leave_out_unmet_wa
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.steps import parse_steps
-from tests.namespaces import offline
 from tests.operators.corpus import FOLDER, SETUP
 from tests.operators.scripts import QUICK, script
+from tests.testing.interpreter import offline_module
 
 
 def config(name, metadata=(), **fields):
@@ -186,7 +185,7 @@ def record(tmp_path, client, *options):
     for name in ("swallowed_conflict.py", "framework.py"):
         shutil.copy(FOLDER / name, tmp_path)
     words = ["test", "--python", "swallowed_conflict.py", "--setup", str(SETUP), *options]
-    command = [*offline(), sys.executable, "-m", "kube_actors", *words, "--record", "--"]
+    command = [*offline_module("kube_actors"), *words, "--record", "--"]
     return subprocess.run(
         [*command, "sh", "-ec", client], cwd=tmp_path, capture_output=True, text=True, check=False
     )

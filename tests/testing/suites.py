@@ -6,13 +6,14 @@ import sys
 import textwrap
 
 
-def run_suite(directory, files, *arguments, prefix=(), **variables):
-    """Write ``files``, run pytest on them, and return its output."""
+def run_suite(directory, files, *arguments, prefix=(), command=(), **variables):
+    """Write ``files``, run pytest on them, and return its output. ``command`` starts pytest."""
+    command = command or (*prefix, sys.executable, "-m", "pytest")
     for name, text in files.items():
         (directory / name).write_text(textwrap.dedent(text))
     inherited = {k: v for k, v in os.environ.items() if not k.startswith(("PYTEST_", "KUBE"))}
     done = subprocess.run(
-        [*prefix, sys.executable, "-m", "pytest", "-q", "-p", "kube_actors", *arguments],
+        [*command, "-q", "-p", "kube_actors", *arguments],
         cwd=directory,
         env={**inherited, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables},
         capture_output=True,
@@ -24,4 +25,4 @@ def run_suite(directory, files, *arguments, prefix=(), **variables):
 
 def outcome(output):
     """Return the counts in pytest's last line, such as "1 failed, 2 passed"."""
-    return output.strip().splitlines()[-1].rpartition(" in ")[0]
+    return output.strip().splitlines()[-1].rpartition(" in ")[0].lstrip("= ")

@@ -6,6 +6,7 @@ import pytest
 import sniffio
 
 from kube_actors import Cluster
+from tests.testing.interpreter import preloaded_pytest
 from tests.testing.suites import run_suite
 
 WITH_PYTEST_ASYNCIO = """
@@ -50,7 +51,12 @@ async def test_pytest_trio_gets_a_running_cluster(async_cluster: Cluster) -> Non
 @pytest.mark.parametrize("mode", ["strict", "auto"])
 def test_pytest_asyncio_gets_a_cluster_and_virtual_time(mode: str, tmp_path: Path) -> None:
     arguments = f"-p anyio -p trio -p asyncio -p timeout --asyncio-mode={mode} --timeout=300"
-    output = run_suite(tmp_path, {"test_it.py": WITH_PYTEST_ASYNCIO}, *arguments.split())
+    output = run_suite(
+        tmp_path,
+        {"test_it.py": WITH_PYTEST_ASYNCIO},
+        *arguments.split(),
+        command=preloaded_pytest(),
+    )
     assert "1 failed, 5 passed" in output, output
     assert "test_that_fails[asyncio-seed0] - KeyError" in output
 

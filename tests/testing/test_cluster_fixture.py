@@ -12,9 +12,10 @@ from kube_actors.api import StatusError
 from kube_actors.cluster import AlreadyRunning, NotRunning
 from kube_actors.testing import BlockingCluster
 from tests.programs import KUBECTL
+from tests.testing.interpreter import preloaded_pytest
+from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.real_time
-pytest_plugins = ["pytester"]
 
 WEB = """
 apiVersion: apps/v1
@@ -87,8 +88,7 @@ def test_errors_are_those_of_the_client(cluster: BlockingCluster) -> None:
 
 
 @pytest.mark.system
-def test_scope_and_marker_choose(pytester: pytest.Pytester) -> None:
-    pytester.makeini("[pytest]\ncluster_scope = module\n")
+def test_scope_and_marker_choose(tmp_path: Path) -> None:
     one = """
         import pytest
         SEEN = []
@@ -108,8 +108,10 @@ def test_scope_and_marker_choose(pytester: pytest.Pytester) -> None:
         def test_another(cluster):
             assert len(cluster.list("nodes")) == 2
     """
-    pytester.makepyfile(one)
-    pytester.runpytest_subprocess("-p", "no:cacheprovider").assert_outcomes(passed=4)
+    files = {"pytest.ini": "[pytest]\ncluster_scope = module\n", "test_it.py": one}
+    output = run_suite(tmp_path, files, command=preloaded_pytest())
+    assert outcome(output).startswith("4 passed"), output
+    assert "error" not in outcome(output), output
 
 
 @pytest.mark.system("kubectl")

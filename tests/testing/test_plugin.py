@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from tests.programs import INSTALL
+from tests.testing.interpreter import preloaded_pytest
 from tests.testing.suites import outcome, run_suite
 
 MARKED = """
@@ -39,7 +40,7 @@ def test_marker_of_another_project(): ...
 
 @pytest.mark.system
 def test_marker_arguments_are_used_or_rejected(tmp_path):
-    output = run_suite(tmp_path, {"test_it.py": MARKED}, "-p", "trio")
+    output = run_suite(tmp_path, {"test_it.py": MARKED}, "-p", "trio", command=preloaded_pytest())
     assert outcome(output) == "1 failed, 3 passed, 3 errors", output
     for problem in ("did you mean nodes?", "given twice", "not 'process'", "cannot change session"):
         assert problem in output
@@ -65,6 +66,7 @@ def scoped_tests(keyword):
     scopes = [f"{keyword}={s!r}" for s in ("class", "module", "package", "session") if keyword]
     test = """
 class Test{}:
+    @pytest.mark.cluster(controllers=["-*"], scheduler=False, dns=False)
     @pytest.mark.asyncio({})
     async def test_it(self, async_cluster):
         await async_cluster.wait_for("node/node-1", "Ready")
@@ -76,7 +78,9 @@ class Test{}:
 @pytest.mark.system
 def test_async_cluster_runs_on_a_loop_of_any_scope(tmp_path):
     default = ("-o", "asyncio_default_test_loop_scope=module")
-    output = run_suite(tmp_path, scoped_tests("loop_scope"), "-p", "asyncio", *default)
+    output = run_suite(
+        tmp_path, scoped_tests("loop_scope"), "-p", "asyncio", *default, command=preloaded_pytest()
+    )
     assert outcome(output) == "5 passed", output
 
 
@@ -94,12 +98,15 @@ def test_async_cluster_runs_on_a_loop_of_any_scope(tmp_path):
 )
 def test_old_versions_of_pytest_and_its_plugin(tmp_path, pytest_version, asyncio_version, keyword):
     packages = (f"pytest=={pytest_version}", f"pytest-asyncio=={asyncio_version}")
-    target = str(tmp_path / "packages")
-    subprocess.run([*INSTALL, sys.executable, "--target", target, *packages], check=True)
-    (suite := tmp_path / "suite").mkdir()
-    files = {**scoped_tests(keyword), "test_sync.py": "def test_it(kubeconfig): ..."}
+    # ``python -m`` imports from the current directory first.
+    subprocess.run([*INSTALL, sys.executable, "--target", tmp_path, *packages], check=True)
+    (tmp_path / "suite").mkdir()
+    tests = {**scoped_tests(keyword), "test_sync.py": "def test_it(kubeconfig): ..."}
+    files = {f"suite/{name}": text for name, text in tests.items()}
     for mode in ("strict", "auto"):
-        arguments = ("-p", "asyncio", "-p", "anyio", "-o", f"asyncio_mode={mode}")
-        output = run_suite(suite, files, *arguments, PYTHONPATH=target)
+        arguments = ("suite", "-v", "-p", "asyncio", "-p", "anyio", "-o", f"asyncio_mode={mode}")
+        output = run_suite(tmp_path, files, *arguments, command=preloaded_pytest())
+        assert f"pytest-{pytest_version}" in output
+        assert f"asyncio-{asyncio_version}" in output
         assert outcome(output).startswith("6 passed" if keyword else "2 passed"), output
         assert "error" not in outcome(output), output

@@ -5,6 +5,7 @@ import sys
 import pytest
 
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
+from tests.testing.interpreter import offline_module, preloaded_pytest
 from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.system
@@ -60,7 +61,12 @@ def test_tests_share_a_cluster_and_reach_its_pods(tmp_path, arguments, user):
 
 
 def test_a_start_that_fails_is_one_line_with_the_remedy(tmp_path):
-    output = run_suite(tmp_path, {"c.yaml": "nodes: many"}, "--kube-actors-config=c.yaml")
+    output = run_suite(
+        tmp_path,
+        {"c.yaml": "nodes: many"},
+        "--kube-actors-config=c.yaml",
+        command=preloaded_pytest(),
+    )
     assert output.startswith(f"ERROR: kube-actors: {tmp_path}/c.yaml, line 1")
     output = run_suite(tmp_path, {}, "--kube-actors", prefix=without_namespaces())
     assert "`isolation: none`" in output.splitlines()[0]
@@ -107,15 +113,16 @@ def test_unmodified():
 @pytest.mark.parametrize(
     ("command", "arguments", "failures"),
     [
-        ((), "-k fixture", 3),
-        ((), "-k unmodified --kube-actors", 1),
-        ((sys.executable, "-m", "kube_actors", "run"), "-k unmodified", 1),
+        (("pytest",), "-k fixture", 3),
+        (("pytest",), "-k unmodified --kube-actors", 1),
+        (("kube_actors", "run", sys.executable, "-m", "pytest"), "-k unmodified", 1),
     ],
     ids=["fixtures", "flag", "run"],
 )
 def test_a_failure_shows_warnings_and_failing_pods(tmp_path, command, arguments, failures):
     arguments = f"-p trio -p asyncio {arguments}".split()
-    output = run_suite(tmp_path, {"test_it.py": FAILING}, *arguments, prefix=(*offline(), *command))
+    command = [*offline_module(command[0]), *command[1:]]
+    output = run_suite(tmp_path, {"test_it.py": FAILING}, *arguments, command=command)
     log = "Pod default/bad: container c exited with code 3\n  | no \\x1b[2Jdatabase\n"
     assert output.count(log) == failures, output
     assert output.count("Warning events:\n  Pod default/homeless: FailedScheduling") == failures
