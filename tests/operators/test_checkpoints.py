@@ -156,6 +156,7 @@ def two_of_each_step(points: Sequence[InjectionPoint]) -> list[InjectionPoint]:
 
 @pytest.mark.system
 @pytest.mark.parametrize("masters", [1, 3])
+@pytest.mark.usefixtures("no_workloads")
 def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
     masters: int, from_boot: list[object]
 ) -> None:
@@ -281,6 +282,14 @@ def test_an_xdist_worker_is_forked_unless_it_has_another_thread() -> None:
         group.terminate(30)
 
 
+SMALL_COMMAND = """
+from kube_actors.cli import main
+from tests.operators.clusters import without_workloads
+with without_workloads():
+    main()
+"""
+
+
 def processes_with(marker: bytes) -> Iterator[int]:
     """Yield a pidfd for each process that has ``marker`` in its environment."""
     for directory in Path("/proc").glob("[0-9]*"):
@@ -313,7 +322,7 @@ def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     path = str(FOLDER.parents[1])
     env = os.environ | {"TMPDIR": str(temporary), "PYTHONPATH": path, "PYTHON_MARK": str(tmp_path)}
     options = "--explore --without idempotent --without no-leak --schedules 1 --settle 5"
-    command = [sys.executable, "-m", "kube_actors", "test", "--python", str(tmp_path / "main.py")]
+    command = [sys.executable, "-c", SMALL_COMMAND, "test", "--python", str(tmp_path / "main.py")]
     command += [*options.split(), f"--step={tmp_path}/order.yaml", f"--jobs={jobs}"]
     with subprocess.Popen(command, env=env, start_new_session=True) as child:
         # The files of a forked run are one level deeper than those of a run from boot.

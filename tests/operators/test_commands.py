@@ -25,6 +25,7 @@ done
 
 
 @pytest.mark.system("kubectl")
+@pytest.mark.usefixtures("no_workloads")
 def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) -> None:
     before = set(psutil.Process().children(recursive=True))
     with pytest.raises(OperatorBroken, match="Map second: there is none") as broken:
@@ -109,6 +110,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
         (("--list",), 0, "time-travel"),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_command_prints_usage_errors_and_the_fault_list(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,

@@ -18,6 +18,7 @@ TABLE = {
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 @pytest.mark.parametrize("name", NAMES)
 def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: str) -> None:
     fault, invariant, run = TABLE[name]

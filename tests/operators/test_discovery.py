@@ -305,6 +305,7 @@ def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tu
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
     text = """
     os.environ["SHOP_REGION"], os.environ["TOKEN"]
@@ -326,6 +327,7 @@ def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_the_next_program_gets_a_built_in_object_with_the_marker_of_the_readme() -> None:
     text = """# import kubernetes
 while "shop.io/copy" not in str(api(MAPS)):
@@ -383,6 +385,7 @@ def test_a_label_is_read_from_the_default_of_a_setting() -> None:
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_an_idle_operator_ends_with_a_file_to_complete() -> None:
     text = "api('/version'), time.sleep(9999)"
     code, output = tried(text, {}, "--save-config", "--from", "deploy")

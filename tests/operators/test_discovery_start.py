@@ -106,6 +106,7 @@ def test_saved_numbers_are_not_quoted():
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_missing_files_are_supplied():
     text = """
     open("/shop-certs/a.crt"), open("/shop-certs/a.key"), open("/shop-etc/shop.ini")
@@ -127,6 +128,7 @@ def test_a_subprocess_that_is_slow_to_start_does_not_hang_the_operator():
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_an_operator_that_only_reports_an_error_is_still_tested():
     text = """
     url = "/apis/example.com/v1/namespaces/default/widgets"
@@ -166,6 +168,7 @@ def test_arguments_are_read_from_a_usage_message(usage, words):
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_kopf_gets_the_crd_that_its_repository_lacks():
     creates = "patch.meta.labels['seen'] = 'yes'"
     handlers = HANDLERS.replace("**_): pass", f"patch, **_): {creates}")
@@ -178,6 +181,7 @@ def test_kopf_gets_the_crd_that_its_repository_lacks():
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_no_further_candidate_is_tried_after_the_time_limit(monkeypatch):
     monkeypatch.setattr(selection, "_TIME_MIN_S", 0)
     code, output = tried("exit(3)", {"b.py": HANDLERS}, "--time", "1ms")

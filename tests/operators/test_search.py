@@ -36,6 +36,7 @@ def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None:
     record = run_once(
         short_test("hot_loop", fixed=True, masters=3, settle_s=30),
@@ -132,6 +133,7 @@ def test_report_redacts_secret_values(tmp_path: Path) -> None:
         ),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_expect_always_and_finalizer_violations_are_reported(
     options: dict[str, Any], invariant: str, message: str
 ) -> None:
@@ -147,6 +149,7 @@ def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     assert record.violations["progress"].text == "`list databases` is forbidden to it"
 
 
+@pytest.mark.usefixtures("no_workloads")
 def test_api_server_crash_is_reported_as_an_internal_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.apiserver.pipeline.apply", crashing_apply)
     verdict = search(example_test("stuck_finalizer", settle_s=5))
@@ -177,6 +180,7 @@ async def crashing_apply(call: Any) -> Any:
         ({"account": "default/nobody"}, "put it into the setup"),
     ],
 )
+@pytest.mark.usefixtures("no_workloads")
 def test_invalid_option_is_rejected_with_an_explanation(
     options: dict[str, Any], message: str
 ) -> None:

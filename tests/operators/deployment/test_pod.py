@@ -87,24 +87,28 @@ def test_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() ->
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_step_is_retried_while_the_operators_webhook_is_down() -> None:
     record = run(Program(OPERATOR), rendered(), InjectionPoint("kill:operator", 1), expect=EXPECTED)
     assert (record.violations, record.happened) == ({}, {0})
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_webhook_that_never_answers_is_a_finding() -> None:
     record = run(Program(OPERATOR, {"BUG": "no-webhooks"}), rendered())
     assert "its webhook does not answer" in record.violations["alive"].text
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_step_that_the_webhook_denies_is_a_usage_error() -> None:
     with pytest.raises(InvalidTest, match="denied the request: four is unlucky"):
         run(Program(OPERATOR), rendered(), steps=[widget(size=4)])
 
 
 @pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_verb_missing_from_the_role_is_a_finding() -> None:
     objects = rendered()
     objects["Role"]["rules"][1]["verbs"] = ["get"]
