@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
+from tests.processes.forked import run_forked
 from tests.programs import KUBECTL
 
 pytestmark = pytest.mark.system
@@ -20,6 +21,8 @@ SIMULATED = ("--runtime", "simulated")
 
 
 def run(*arguments, prefix=(), **options):
+    if not prefix or prefix == offline():
+        return run_forked(["run", *arguments], network=prefix, **options)
     command = [*prefix, *RUN, *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False, **options)
 

@@ -12,7 +12,7 @@ _NUMBERS = itertools.count(1)
 
 @pytest.fixture(scope="package")
 def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Up]:
-    running = Up(tmp_path_factory.mktemp("up"), "--quick", "--masters=1", "--nodes=1")
+    running = Up(tmp_path_factory.mktemp("up"), "--masters=1", "--nodes=1")
     yield running
     code = running.stop()
     assert code == 0, running.errors()

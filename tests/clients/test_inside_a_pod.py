@@ -23,6 +23,6 @@ def test_the_official_client_acts_as_the_pods_account(kubectl: Kubectl) -> None:
     container = {"name": "c", "image": "none", "command": [sys.executable, "-c", PROGRAM]}
     spec = {"serviceAccountName": "robot", "restartPolicy": "Never", "containers": [container]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}
-    kubectl("apply", "-f", "-", stdin=json.dumps(pod))
+    kubectl.prepare(json.dumps(pod))
     kubectl("wait", "pod/p", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=60s")
     assert kubectl("logs", "p").strip() == f"system:serviceaccount:{kubectl.namespace}:robot"

@@ -24,7 +24,7 @@ IDLE = [kind for kind in STORED if kind.kind not in BUSY]
 
 @pytest.fixture(scope="module")
 def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[client.ApiClient]:
-    up = Up(tmp_path_factory.mktemp("up"), "--quick", "--masters=1", "--nodes=1")
+    up = Up(tmp_path_factory.mktemp("up"), "--masters=1", "--nodes=1")
     try:
         with config.new_client_from_config(str(up.kubeconfig)) as made:
             client.CoreV1Api(made).create_namespace({"metadata": {"name": NAMESPACE}})

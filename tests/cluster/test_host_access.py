@@ -1,11 +1,11 @@
 """Pods reach the allowed ports of the machine by name, or the cluster says why they cannot."""
 
-import subprocess
 import sys
 
 import pytest
 
 from kube_actors import Cluster, InvalidConfig
+from tests.cli.test_run import run
 from tests.namespaces import UNPRIVILEGED, offline
 
 COMMAND = """
@@ -47,9 +47,8 @@ print(*sorted(allowed.accept()[0].recv(99).decode() for _ in range(2)))
     ids=["namespaces", "ipv6", "loopback"],
 )
 def test_a_pod_reaches_an_allowed_port_by_name(options, user, other_port):
-    run = [sys.executable, "-m", "kube_actors", "run", "--allow-host-port=5001", *options.split()]
-    argv = [*offline(), *user, *run, "--", sys.executable, "-c", COMMAND]
-    done = subprocess.run(argv, capture_output=True, text=True, check=False)
+    arguments = ["--allow-host-port=5001", *options.split(), "--", sys.executable, "-c", COMMAND]
+    done = run(*arguments, prefix=(*offline(), *user))
     assert done.stdout.split() == ["open", "open", other_port, "docker", "kube-actors"], done.stderr
 
 

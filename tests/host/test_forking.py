@@ -1,18 +1,19 @@
 """A forked child neither hangs on its parent's cluster, nor keeps or destroys any of it."""
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
+from tests.processes.forked import run_forked
+
 pytestmark = pytest.mark.system
 
 PRELUDE = """
-import asyncio, os, socket, sys, anyio
+import asyncio, os, socket, sys, warnings, anyio
 from kube_actors import Cluster
 from kube_actors.testing import BlockingCluster
 
+warnings.simplefilter("ignore")
 SMALL = dict(masters=1, nodes=1, runtime="simulated", data_dir=sys.argv[1])
 
 def status_of(pid):
@@ -73,8 +74,7 @@ anyio.run(main, backend=sys.argv[2])
 
 
 def run(program: str, *arguments: object) -> tuple[list[str], str]:
-    command = [sys.executable, "-Wignore", "-c", PRELUDE + program, *map(str, arguments)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=110, check=False)
+    done = run_forked(["-c", PRELUDE + program, *arguments])
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines(), done.stderr
 

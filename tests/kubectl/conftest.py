@@ -4,7 +4,6 @@ import itertools
 import os
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -16,8 +15,9 @@ import orjson
 import pytest
 
 from tests.polling import until
+from tests.processes.forked import Forked
 from tests.processes.masters import Api
-from tests.programs import KUBECTL
+from tests.programs import GO_ENVIRONMENT, KUBECTL
 
 _NUMBERS = itertools.count(1)
 
@@ -34,7 +34,7 @@ class Kubectl:
     def environment(self) -> dict[str, str]:
         """What kubectl is run with; its caches go beside the kubeconfig."""
         home = str(self.kubeconfig.parent)
-        return {**os.environ, "KUBECONFIG": str(self.kubeconfig), "HOME": home}
+        return {**os.environ, **GO_ENVIRONMENT, "KUBECONFIG": str(self.kubeconfig), "HOME": home}
 
     def start(self, *args: str) -> "subprocess.Popen[str]":
         """Start it and leave it running; its stdout is a pipe of lines."""
@@ -61,6 +61,10 @@ class Kubectl:
         done = self.run(*args, stdin=stdin, timeout_s=timeout_s)
         assert done.returncode == 0, f"kubectl {' '.join(args)}: {done.stdout}{done.stderr}"
         return str(done.stdout)
+
+    def prepare(self, manifest: str) -> None:
+        """Create what a test starts from. To validate it, kubectl would parse an OpenAPI schema."""
+        self("create", "--save-config", "--validate=false", "-f-", stdin=manifest)
 
     def fails(self, *args: str, stdin: str = "") -> str:
         """Run to failure and return stderr."""
@@ -99,21 +103,10 @@ class Up:
         self.kubeconfig = directory / "kubeconfig"
         self._errors = directory / "up.err"
         with self._errors.open("ab") as errors:
-            self.process = subprocess.Popen(
-                [
-                    str(Path(sys.executable).with_name("kube-actors")),
-                    "up",
-                    "--listen=127.0.0.1:0",
-                    f"--kubeconfig={self.kubeconfig}",
-                    *options,
-                ],
-                stdout=subprocess.PIPE,
-                stderr=errors,
-                text=True,
-            )
-        assert self.process.stdout is not None
+            arguments = ["up", "--listen=127.0.0.1:0", f"--kubeconfig={self.kubeconfig}", *options]
+            self.process = Forked(arguments, stderr=errors)
         for line in self.process.stdout:
-            if "export KUBECONFIG=" in line:
+            if b"export KUBECONFIG=" in line:
                 return
         raise AssertionError(f"`up` ended with {self.process.wait()}: {self.errors()}")
 
@@ -121,16 +114,16 @@ class Up:
         return self._errors.read_text()
 
     def stop(self, how: signal.Signals = signal.SIGINT) -> int:
-        if self.process.poll() is None:
-            self.process.send_signal(how)
-        self.process.communicate(timeout=120)
-        return self.process.returncode
+        self.process.send_signal(how)
+        with self.process.stdout:
+            self.process.stdout.read()
+        return self.process.wait(120)
 
 
 # An idle cluster still costs processor time, so it ends with this folder's tests.
 @pytest.fixture(scope="package")
 def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Up]:
-    running = Up(tmp_path_factory.mktemp("up"), "--quick", "--masters=1")
+    running = Up(tmp_path_factory.mktemp("up"), "--masters=1")
     yield running
     code = running.stop()
     assert code == 0, running.errors()

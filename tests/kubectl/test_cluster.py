@@ -59,7 +59,7 @@ def test_why_a_pod_is_pending_is_said_per_filter(kubectl: Kubectl) -> None:
 
 
 def test_cordon_taint_and_drain(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=PODS)
+    kubectl.prepare(PODS)
     kubectl("rollout", "status", "deployment/app", "--timeout=120s")
     try:
         assert "cordoned" in kubectl("cordon", "node-1")

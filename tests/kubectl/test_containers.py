@@ -36,7 +36,7 @@ def shell(script: str, name: str = "c", **more: Any) -> Object:
 
 def create(kubectl: Kubectl, *containers: Object, until: str, **spec: Any) -> None:
     made = pod("a", *containers, restartPolicy="Never", terminationGracePeriodSeconds=1, **spec)
-    kubectl("create", "-f", "-", stdin=orjson.dumps(made).decode())
+    kubectl.prepare(orjson.dumps(made).decode())
     kubectl.watch(until, "pods")
 
 
@@ -107,7 +107,7 @@ def test_a_grpc_probe_asks_for_its_own_service(kubectl: Kubectl) -> None:
 
 
 def test_a_pod_for_another_runtime_does_not_run_as_a_process(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=SANDBOXED)
+    kubectl.prepare(SANDBOXED)
     create(kubectl, shell("true"), runtimeClassName="safe", until="ContainerCreating")
     kubectl.watch('no runtime for "runsc" is configured', "events")
 

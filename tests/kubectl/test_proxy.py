@@ -138,7 +138,7 @@ web.run_app(app, host=os.environ["POD_IP"], port=8080)
 
 def test_a_websocket_goes_to_a_pod_without_the_token(kubectl: Kubectl, tmp_path: Path) -> None:
     pod = json.dumps(POD).replace(json.dumps(MIRROR), json.dumps(ECHO))
-    kubectl("apply", "-f-", stdin=pod)
+    kubectl.prepare(pod)
     kubectl("wait", "--for=condition=Ready", "pod/mirror", "--timeout=120s")
     api, path = Api(kubectl, tmp_path), f"/api/v1/namespaces/{kubectl.namespace}/pods/mirror/proxy"
     with closing(api.socket(path, "base64url.bearer.authorization.k8s.io.eA", "chat")) as socket:
@@ -156,7 +156,7 @@ def test_a_websocket_goes_to_a_pod_without_the_token(kubectl: Kubectl, tmp_path:
 
 
 def test_http_goes_to_pods_services_and_nodes(kubectl: Kubectl, tmp_path: Path) -> None:
-    kubectl("apply", "-f-", stdin=json.dumps(POD) + "\n---\n" + json.dumps(SERVICE))
+    kubectl.prepare(json.dumps(POD) + "\n---\n" + json.dumps(SERVICE))
     kubectl("wait", "--for=condition=Ready", "pod/mirror", "--timeout=120s")
     api, here = Api(kubectl, tmp_path), f"/api/v1/namespaces/{kubectl.namespace}"
 

@@ -93,7 +93,7 @@ def talker(up: Up, tmp_path_factory: pytest.TempPathFactory) -> Kubectl:
     namespace = tmp_path_factory.mktemp("talks").name
     Kubectl(up.kubeconfig)("create", "namespace", namespace)
     kubectl = Kubectl(up.kubeconfig, namespace)
-    kubectl("apply", "-f", "-", stdin=TALKER)
+    kubectl.prepare(TALKER)
     kubectl("wait", "--for=condition=Ready", "pod/talker", "--timeout=120s")
     return kubectl
 

@@ -111,7 +111,7 @@ def test_describe_shows_conditions_and_events(web: Kubectl) -> None:
 
 
 def test_labels_annotations_and_patches(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
+    kubectl.prepare(UNSCHEDULED)
     assert "labeled" in kubectl("label", "deployment/web", "tier=front")
     assert "annotated" in kubectl("annotate", "deployment/web", "note=hello")
     refused = kubectl.fails("label", "deployment/web", "tier=back")
@@ -130,7 +130,7 @@ def test_labels_annotations_and_patches(kubectl: Kubectl) -> None:
 def test_edit_sends_what_the_editor_wrote(
     kubectl: Kubectl, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    kubectl("apply", "-f", "-", stdin=UNSCHEDULED)
+    kubectl.prepare(UNSCHEDULED)
     editor = tmp_path / "editor"
     editor.write_text('#!/bin/sh\nsed -i "s/replicas: 3/replicas: 2/" "$1"\n')
     editor.chmod(0o700)
@@ -187,7 +187,7 @@ def test_a_paused_rollout_waits_and_a_restart_replaces_every_pod(kubectl: Kubect
 
 
 def test_logs_follow_and_tail_and_delete_waits_until_the_pod_is_gone(kubectl: Kubectl) -> None:
-    kubectl("apply", "-f", "-", stdin=SLEEPER)
+    kubectl.prepare(SLEEPER)
     kubectl("wait", "--for=condition=Ready", "pod/sleeper", "--timeout=120s")
     follow = kubectl.start("logs", "-f", "sleeper")
     assert follow.stdout is not None

@@ -7,7 +7,6 @@ import os
 import signal
 import ssl
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -25,9 +24,8 @@ from kube_actors.cluster.processes import PkiDirectory
 from tests.polling import pause
 from tests.ports import free_ports
 from tests.processes.forked import Forked
-from tests.programs import KUBECTL
+from tests.programs import GO_ENVIRONMENT, KUBECTL
 
-PROGRAM = str(Path(sys.executable).with_name("kube-actors"))
 PATIENCE_S = 120.0
 BUSY = (OSError, http.client.HTTPException, ssl.SSLError)
 
@@ -124,13 +122,7 @@ class Process:
     """One `kube-actors` process; its output is read as it comes."""
 
     def __init__(self, arguments: Sequence[str], prefix: Sequence[str] = ()) -> None:
-        if prefix:
-            command = [*prefix, PROGRAM, *arguments]
-            self._process = subprocess.Popen(
-                command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-            )
-        else:
-            self._process = Forked(arguments)
+        self._process = Forked(arguments, network=prefix)
         self.lines: list[str] = []
         self._changed = threading.Condition()
         self._ended = False
@@ -164,7 +156,6 @@ class Process:
         return found()
 
     def signal(self, number: signal.Signals) -> None:
-        # Also when it runs under `ip netns exec`, which becomes the command itself.
         self._process.send_signal(number)
 
     def wait(self, timeout_s: float = PATIENCE_S) -> int:
@@ -187,7 +178,7 @@ class Process:
 class Masters:
     """Three masters on loopback (or at ``hosts``), each with its directory; ended with the block.
 
-    ``prefix`` puts a master's command behind another, e.g. into a network namespace.
+    ``prefix`` gives the command that enters a master's network namespace.
     """
 
     names: tuple[str, ...] = ("m1", "m2", "m3")
@@ -285,7 +276,12 @@ class Masters:
             capture_output=True,
             text=True,
             timeout=PATIENCE_S,
-            env={**os.environ, "KUBECONFIG": str(self.kubeconfig(name)), "HOME": home},
+            env={
+                **os.environ,
+                **GO_ENVIRONMENT,
+                "KUBECONFIG": str(self.kubeconfig(name)),
+                "HOME": home,
+            },
             check=False,
         )
 
