@@ -197,9 +197,9 @@ def main() -> None:
     rows, size = [], 4 if options.smoke else options.size
     for case in options.case or list(CASES)[:: 7 if options.smoke else 1]:
         # The first run imports and compiles what the case needs.
-        _, half, whole = (
-            cost(case, count, cProfile.Profile() if options.calls else None)
-            for count in (2, size // 2, size)
+        counts = (size // 2, size) if options.smoke else (2, size // 2, size)
+        *_, half, whole = (
+            cost(case, count, cProfile.Profile() if options.calls else None) for count in counts
         )
         exponent = max(0.0, math.log2(whole / half))
         rows.append(Row(case, whole, "M calls" if options.calls else "s"))

@@ -140,6 +140,8 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--backend", choices=["asyncio", "trio"], default="asyncio")
     options = parser.parse_args()
+    if options.smoke:
+        options.rate = 20
     seconds = 4.0 if options.smoke else options.seconds
     rows, curve = anyio.run(measure, seconds, options.rate, options.seed, backend=options.backend)
     workload = (

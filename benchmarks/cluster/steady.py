@@ -72,6 +72,8 @@ def main() -> None:
     parser.add_argument("--size", type=int, default=1000, help="bytes of an object")
     parser.add_argument("--backend", choices=["asyncio", "trio"], default="asyncio")
     options = parser.parse_args()
+    if options.smoke:
+        options.rate = 20
     seconds = 3.0 if options.smoke else options.minutes * 60
     rows, curve = anyio.run(measure, seconds, options.rate, options.size, backend=options.backend)
     workload = f"{OBJECTS} objects of {options.size} B for {seconds:g} s at {options.rate:g}/s"

@@ -51,7 +51,7 @@ async def measure(options: argparse.Namespace, minutes: int) -> tuple[list[float
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--smoke", action="store_true", help="three virtual minutes, no verdict")
+    parser.add_argument("--smoke", action="store_true", help="two virtual minutes, no verdict")
     parser.add_argument("--json", action="store_true", help="one JSON line")
     parser.add_argument("--curve", action="store_true", help="print memory every half hour")
     parser.add_argument("--hours", type=int, default=10)
@@ -61,7 +61,9 @@ def main() -> None:
     options = parser.parse_args()
     if options.hours <= BASELINE_HOUR:
         parser.error(f"--hours must be above {BASELINE_HOUR}, the hour of the baseline")
-    first, last = (1, 3) if options.smoke else (BASELINE_HOUR * 60, options.hours * 60)
+    if options.smoke:
+        options.masters = options.nodes = 1
+    first, last = (1, 2) if options.smoke else (BASELINE_HOUR * 60, options.hours * 60)
     curve, events, completed = kube_actors.run(measure, options, last, virtual_time=True, seed=1)
     baseline = curve[first - 1]
     growth_percent = (max(curve[first:]) / baseline - 1) * 100

@@ -83,7 +83,10 @@ async def traffic(cluster: Cluster, count: int) -> list[Row]:
             break
         except OSError:
             await anyio.sleep(0.1)
-    pairs = [[await requests_per_s(each, count * 5) for each in (service, pod)] for _ in range(7)]
+    rounds = min(count, 7)
+    pairs = [
+        [await requests_per_s(each, count * 5) for each in (service, pod)] for _ in range(rounds)
+    ]
     if cluster.wiring.fabric is None:
         return [
             Row(

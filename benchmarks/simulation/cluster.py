@@ -12,6 +12,7 @@ import statistics
 import time
 from collections.abc import Awaitable, Callable
 from random import Random
+from typing import Any
 
 import anyio
 
@@ -30,21 +31,22 @@ from kube_actors.store import disks_from_snapshot
 
 OBJECTS = 1_000
 SMOKE_PLAN = Plan(shape=Shape(nodes=1, faults_s=1.0), users=0)
+SMOKE_SHAPE = {"masters": 1, "nodes": 1}
 
 
 ETCDS_TIMES = Timings(store_tick_s=0.1, store_heartbeat_ticks=1)
 """A heartbeat every 100 ms and elections after 1 to 2 s; ours are 100 ms and 0.5 to 1 s."""
 
 
-def cluster(**options: object) -> Cluster:
+def cluster(masters: int = 3, nodes: int = 5, **options: Any) -> Cluster:
     return Cluster(
-        3,
-        5,
+        masters,
+        nodes,
         runtime="simulated",
         listen=None,
         seed=1,
         clock=Clock(1.8e9),
-        **options,  # type: ignore[arg-type]
+        **options,
     )
 
 
@@ -66,7 +68,7 @@ def lived(
     backend: str,
     live: Callable[[Cluster, float], Awaitable[None]],
     seconds: float,
-    **options: object,
+    **options: Any,
 ) -> float:
     """Return the processor seconds that so many simulated ones took."""
     took: list[float] = []
@@ -115,13 +117,13 @@ def power_cut_s(seed: int) -> float:
     return run(main, virtual_time=True, seed=seed)
 
 
-def restore(objects: int) -> tuple[float, float, int]:
+def restore(objects: int, **shape: int) -> tuple[float, float, int]:
     """Return seconds to restore the store, and until a new cluster served from it, and its size."""
     found: list[float] = []
     sizes: list[int] = []
 
     async def main() -> None:
-        async with cluster() as origin:
+        async with cluster(**shape) as origin:
             for number in range(objects):
                 await origin.client.create(register(f"c-{number}", number))
             data = await origin.snapshot()
@@ -130,7 +132,7 @@ def restore(objects: int) -> tuple[float, float, int]:
         disks_from_snapshot(data, 3)
         found.append(time.process_time() - began_s)
         began_s = time.process_time()
-        async with cluster(snapshot=data) as again:
+        async with cluster(snapshot=data, **shape) as again:
             await again.client.get("configmaps", f"c-{objects - 1}", "default")
             found.append(time.process_time() - began_s)
 
@@ -144,21 +146,21 @@ def main() -> None:
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
     hour_s, busy_s, objects = (1.0, 1.0, 5) if options.smoke else (3600.0, 120.0, OBJECTS)
-    rows = []
+    rows, shape = [], SMOKE_SHAPE if options.smoke else {}
     for backend in determinism.BACKENDS:
-        took_s = lived(backend, busy, busy_s)
+        took_s = lived(backend, busy, busy_s, **shape)
         rows.append(Row(f"under workload, {backend}", busy_s / took_s, "simulated s/s"))
     for backend in determinism.BACKENDS:
-        took_s = lived(backend, idle, hour_s)
+        took_s = lived(backend, idle, hour_s, **shape)
         rows.append(Row(f"an idle hour, {backend}", took_s * 3600 / hour_s, "processor s"))
-    took_s = lived("asyncio", idle, hour_s, timings=ETCDS_TIMES) * 3600 / hour_s
+    took_s = lived("asyncio", idle, hour_s, timings=ETCDS_TIMES, **shape) * 3600 / hour_s
     rows.append(Row("an idle hour at etcd's times, asyncio", took_s, "processor s"))
     rate, half_s, fork_s = world(SMOKE_PLAN if options.smoke else Plan())
     rows += [
         Row("a world with faults and judges, quick times", rate, "simulated s/s"),
         Row("a fork at half of a world's steps, of the run so far", fork_s / half_s, "times"),
     ]
-    store_s, cluster_s, size = restore(objects)
+    store_s, cluster_s, size = restore(objects, **shape)
     rows += [
         Row(f"a store of {objects} objects restored", store_s * 1e3, "ms"),
         Row("a new cluster serving from it, nodes ready", cluster_s * 1e3, "ms"),
