@@ -83,36 +83,30 @@ def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -
 
 
 @pytest.mark.system
-def test_every_module_imports_unless_it_only_runs_on_linux() -> None:
+def test_commands_name_the_platform_that_they_need_and_all_other_modules_import() -> None:
     code = """
-import importlib, pathlib
+import importlib, pathlib, sys
+from click.testing import CliRunner
+from kube_actors.cli import main
+for line in sys.argv[1:]:
+    done = CliRunner().invoke(main, line, catch_exceptions=False)
+    print(done.exit_code, "Linux" in done.stderr or done.stderr)
 for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
     try:
         importlib.import_module(".".join(path.with_suffix("").parts))
     except Exception as error:
         print(path.relative_to("kube_actors"), error)
 """
-    failures = output_of(on("windows", code))
-    assert failures
-    assert [line for line in failures if not line.startswith(LINUX_ONLY)] == []
-
-
-@pytest.mark.system
-def test_a_command_that_cannot_work_names_the_platform_that_it_needs() -> None:
-    code = """
-import sys
-from click.testing import CliRunner
-from kube_actors.cli import main
-for line in sys.argv[1:]:
-    done = CliRunner().invoke(main, line, catch_exceptions=False)
-    print(done.exit_code, "Linux" in done.stderr or done.stderr)
-"""
     lines = (
         "test --python examples/operators/hot_loop.py --setup examples/operators/setup.yaml",
         "test --operator true --setup examples/operators/setup.yaml",
         "lab maelstrom --duration 1 /bin/cat",
     )
-    assert output_of(on("windows", code, *lines)) == ["2 True"] * len(lines)
+    output = output_of(on("windows", code, *lines))
+    assert output[: len(lines)] == ["2 True"] * len(lines)
+    failures = output[len(lines) :]
+    assert failures
+    assert [line for line in failures if not line.startswith(LINUX_ONLY)] == []
 
 
 @pytest.mark.system

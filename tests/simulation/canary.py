@@ -50,9 +50,10 @@ def main(backend: str, ballast: int) -> None:
             await run_cluster(network)
 
         determinism.run(run, backend=backend, seed=SEED)
-        print(network.steps, network.digest)
+        print(backend, network.steps, network.digest)
     del heap_padding
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], int(sys.argv[2]))
+    for name in determinism.BACKENDS:
+        main(name, int(sys.argv[1]))

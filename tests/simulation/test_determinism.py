@@ -140,9 +140,9 @@ def test_an_unknown_backend_is_rejected(backend: str) -> None:
         determinism.run(program_with_ties(), backend=f"no-{backend}")
 
 
-def canary(backend: str, ballast: int, hash_seed: str) -> list[str]:
+def canary(ballast: int, hash_seed: str) -> list[str]:
     process = subprocess.run(
-        [sys.executable, "-m", "tests.simulation.canary", backend, str(ballast)],
+        [sys.executable, "-m", "tests.simulation.canary", str(ballast)],
         capture_output=True,
         text=True,
         check=True,
@@ -152,10 +152,17 @@ def canary(backend: str, ballast: int, hash_seed: str) -> list[str]:
     return process.stdout.splitlines()
 
 
-@pytest.mark.system
-def test_a_cluster_sends_the_same_bytes_in_every_run_of_one_seed(backend: str) -> None:
+@pytest.fixture(scope="module")
+def canary_lines() -> list[str]:
     # Twice in one process, once in another, whose heap and hashes differ.
-    digests = [*canary(backend, 0, "1"), *canary(backend, 54_321, "2")]
+    return [*canary(0, "1"), *canary(54_321, "2")]
+
+
+@pytest.mark.system
+def test_a_cluster_sends_the_same_bytes_in_every_run_of_one_seed(
+    backend: str, canary_lines: list[str]
+) -> None:
+    digests = [line for line in canary_lines if line.startswith(backend)]
     assert len(digests) == 3
     assert len(set(digests)) == 1
 
