@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kube_actors import Cluster, NodeSpec
+from kube_actors import Cluster, NodeSpec, Timings
 from kube_actors.controllers import ControllersConfig, select_controllers
 
 BUILT_IN = [each.name for each in select_controllers(ControllersConfig(1, ("apiserver/1",)), ())]
@@ -20,6 +20,10 @@ EVICTION = ("node-eviction", "taint-eviction", "pod-garbage-collector")
 CLAIMS = ("resourceclaim", "resourceclaim-reservation", "garbage-collector")
 PROTECTION = tuple(name for name in BUILT_IN if name.endswith("-protection"))
 VOLUMES = ("persistentvolume-binder", "attachdetach")
+QUIET_MASTER = Timings(
+    store_tick_s=0.5, lease_duration_s=150, renew_deadline_s=100, retry_period_s=20
+)
+"""For one master that meets no fault: its ticks and renewals are most of an idle cluster's work."""
 
 
 def only(*names: str) -> list[str]:

@@ -8,6 +8,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.cluster import NotReady, readiness
+from tests.cluster.few_controllers import only
 
 pytestmark = [pytest.mark.anyio]
 
@@ -77,7 +78,9 @@ async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
             asyncio.get_running_loop()._virtual_s += 0.2  # type: ignore[attr-defined]
 
     monkeypatch.setattr(Cluster, "_start_node", slow)
-    async with Cluster(1, 80, runtime="simulated", listen=None, ready_timeout_s=5):
+    async with Cluster(
+        1, 80, runtime="simulated", listen=None, ready_timeout_s=5, controllers=only()
+    ):
         pass
 
 

@@ -66,10 +66,10 @@ async def reading(cluster: Cluster) -> list[float]:
 
 
 async def after_idling(
-    story: Any, idle_s: float, lazy: bool, controllers: list[str]
+    story: Any, idle_s: float, lazy: bool, controllers: list[str], masters: int
 ) -> tuple[int, list[float]]:
     timings = Timings(lazy_leases=lazy, default_toleration_s=10, store_tick_s=0.5)
-    async with Cluster(3, 2, timings=timings, controllers=controllers) as cluster:
+    async with Cluster(masters, 2, timings=timings, controllers=controllers) as cluster:
         before = await cluster.store.current_revision()
         await anyio.sleep(idle_s)
         return await cluster.store.current_revision() - before, await story(cluster)
@@ -89,7 +89,9 @@ STORIES = {
 @pytest.mark.parametrize(("seed", "story"), list(enumerate([*STORIES, *STORIES])))
 def test_times_are_the_same_with_far_fewer_writes(story: str, seed: int) -> None:
     """The first seeds show that the controllers which take no part leave the Leases alone."""
-    assert_same_times(STORIES[story], seed, [] if seed < 3 else only(*EVICTION))
+    is_repeated, needs_standby = seed >= len(STORIES), story in ("failover", "master", "node-down")
+    masters = 1 if is_repeated and not needs_standby else 3
+    assert_same_times(STORIES[story], seed, [] if seed < 3 else only(*EVICTION), masters)
 
 
 @pytest.mark.soak
@@ -99,10 +101,12 @@ def test_times_are_the_same_with_new_seeds(story: str, first_seed: int) -> None:
         assert_same_times(STORIES[story], seed, [])
 
 
-def assert_same_times(story: Any, seed: int, controllers: list[str]) -> None:
+def assert_same_times(story: Any, seed: int, controllers: list[str], masters: int = 3) -> None:
     idle_s = 71.3 + seed % 5 * 1.7 + seed % 2 * 0.6
     run = partial(kube_actors.run, virtual_time=True, seed=seed)
-    eager, lazy = (run(after_idling, story, idle_s, lazy, controllers) for lazy in (False, True))
+    eager, lazy = (
+        run(after_idling, story, idle_s, lazy, controllers, masters) for lazy in (False, True)
+    )
     assert lazy[1] == pytest.approx(eager[1], abs=0.001)
     assert lazy[0] < eager[0] / 3
 

@@ -9,13 +9,18 @@ from kube_actors import Cluster
 from kube_actors.actor import ActorError, Clock
 from kube_actors.api import StatusError
 from kube_actors.cluster import Timings
+from tests.cluster.few_controllers import QUIET_MASTER
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]
 
 EPOCH_S = 1_767_225_600.0
+TIMINGS = Timings(store_tick_s=0.5)
+"""Kubernetes' times; the store may beat slower than on the machine's clock."""
 
 
-def simulated(nodes: int = 3, seed: int = 1, masters: int = 3) -> Cluster:
+def simulated(
+    nodes: int = 3, seed: int = 1, masters: int = 3, timings: Timings = TIMINGS
+) -> Cluster:
     return Cluster(
         masters,
         nodes,
@@ -23,8 +28,7 @@ def simulated(nodes: int = 3, seed: int = 1, masters: int = 3) -> Cluster:
         listen=None,
         seed=seed,
         clock=Clock(EPOCH_S),
-        # Kubernetes' times; the store may beat slower than on the machine's clock.
-        timings=Timings(store_tick_s=0.5),
+        timings=timings,
     )
 
 
@@ -72,7 +76,7 @@ async def until(condition: Any, timeout_s: float, every_s: float = 0.5) -> float
 
 
 async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
-    async with simulated(masters=1) as cluster:
+    async with simulated(masters=1, timings=QUIET_MASTER) as cluster:
         await cluster.client.apply(deployment(6))
         await cluster.wait_for("deployment/web", "Available", timeout_s=60)
         assert await pods_by_node(cluster) == {"node-1": 2, "node-2": 2, "node-3": 2}
@@ -106,7 +110,7 @@ async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
 
 
 async def test_a_short_absence_moves_nothing() -> None:
-    async with simulated(masters=1) as cluster:
+    async with simulated(masters=1, timings=QUIET_MASTER) as cluster:
         await cluster.client.apply(deployment(3))
         await cluster.wait_for("deployment/web", "Available", timeout_s=60)
         listed = await cluster.client.list("pods", "default", label_selector="app=web")

@@ -14,7 +14,7 @@ import kube_actors
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import StatusError
 from kube_actors.simulation.files import Files, FileSystem, Mount, Volume
-from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, VOLUMES, only
+from tests.cluster.few_controllers import DEPLOYMENTS, QUIET_MASTER, SERVICES, VOLUMES, only
 
 pytestmark = pytest.mark.anyio
 
@@ -267,7 +267,11 @@ async def rollout_under_a_partition():
                 outcomes.append(type(error).__name__)
 
     async with Cluster(
-        1, 2, images={"web": APP, "caller": caller}, controllers=only(*DEPLOYMENTS, *SERVICES)
+        1,
+        2,
+        images={"web": APP, "caller": caller},
+        timings=QUIET_MASTER,
+        controllers=only(*DEPLOYMENTS, *SERVICES),
     ) as cluster:
         await cluster.client.apply(workload("web", "web:1"))
         await anyio.sleep(5)

@@ -3,10 +3,9 @@
 import anyio
 import pytest
 
-from kube_actors import Timings
 from kube_actors.cluster.faults import SUPPORTED
 from kube_actors.faults import CATALOGUE, UnsupportedFault, fault_from_data
-from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, only
+from tests.cluster.few_controllers import DEPLOYMENTS, EVICTION, QUIET_MASTER, SERVICES, only
 from tests.faults.effects.real_world import real_world
 from tests.faults.effects.table import FIELDS, QUIET, REJECTED, ROWS, TARGETS, WARNS
 from tests.faults.effects.world import simulated_world, workload
@@ -16,9 +15,6 @@ pytestmark = pytest.mark.anyio
 
 TARGETED = [name for name in SUPPORTED if CATALOGUE[name].group != "api"]
 ERASING = ("bit-rot", "disk-loss")
-QUIET_MASTER = Timings(
-    store_tick_s=0.5, lease_duration_s=150, renew_deadline_s=100, retry_period_s=20
-)
 
 
 def fault_on(name, selector):
@@ -77,7 +73,8 @@ async def check_all(world, rows, kind):
     "kind", ["scripted", "coroutine", pytest.param("python", marks=needs_linux)]
 )
 async def test_faults_on_pods_and_nodes_have_their_effect(kind):
-    async with simulated_world(kind, timings=QUIET_MASTER) as world:
+    controllers = only(*DEPLOYMENTS, *SERVICES, *EVICTION)
+    async with simulated_world(kind, timings=QUIET_MASTER, controllers=controllers) as world:
         await check_all(world, [row for row in ROWS if kind in row.cells], kind)
 
 

@@ -1,6 +1,7 @@
 """Clusters of each runtime and network that the machine allows; others are skipped, with why."""
 
 import functools
+import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -8,14 +9,17 @@ from pathlib import Path
 
 import anyio
 import pytest
+from attrs import evolve
 
-from kube_actors import Image, InvalidConfig, NodeSpec, Timings
+from kube_actors import Image, InvalidConfig, NodeSpec
 from kube_actors.node.images import ImageStore, load
 from kube_actors.testing import BlockingCluster
+from tests.cluster.few_controllers import DEPLOYMENTS, QUIET_MASTER, SERVICES, only
 from tests.node.real.archives import BUSYBOX, busybox, layout, saved, web_image
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.polling import until
+from tests.programs import GO_ENVIRONMENT
 
 IMAGES = {
     "echo": Image(
@@ -64,14 +68,27 @@ def mode() -> str:
 
 
 @pytest.fixture(scope="module")
-def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
+def zones() -> str:
+    """The zone of each node. A node costs two helper processes, and follows every Service."""
+    return "aab"
+
+
+@pytest.fixture(scope="module")
+def controllers() -> list[str]:
+    return only(*DEPLOYMENTS, *SERVICES, "taint-eviction")
+
+
+@pytest.fixture(scope="module")
+def real_cluster(
+    mode: str, zones: str, controllers: list[str], tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[BlockingCluster]:
     if refused := namespaces_refused() or (not BUSYBOX and "there is no static busybox"):
         pytest.skip(refused)
     (runtime, network, *family), directory = mode.split(), tmp_path_factory.mktemp("real")
     archives = [saved(directory / name, files) for name, files in layouts().items()]
     with ExitStack() as stack:
         stack.enter_context(pytest.MonkeyPatch.context()).setenv(
-            "KUBE_ACTORS_IMAGES", f"{directory}/images"
+            "KUBE_ACTORS_IMAGES", f"{tmp_path_factory.getbasetemp()}/real-images"
         )
         if runtime == "cri":
             web = saved(directory / "web", web_image())
@@ -80,15 +97,16 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             load(ImageStore(), each)
         try:
             nodes = [
-                NodeSpec(runtime, labels={"topology.kubernetes.io/zone": zone}) for zone in "aab"
+                NodeSpec(runtime, labels={"topology.kubernetes.io/zone": zone}) for zone in zones
             ]
-            timings = Timings(restart_backoff_s=0.2, node_grace_s=600)
+            timings = evolve(QUIET_MASTER, restart_backoff_s=0.2, node_grace_s=600)
             cluster = stack.enter_context(
                 BlockingCluster(
                     1,
                     nodes,
                     pod_network=network,
                     timings=timings,
+                    controllers=controllers,
                     images=IMAGES,
                     ip_family=family[0] if family else "ipv4",
                 )
@@ -117,7 +135,8 @@ def containerd(directory: Path, archives: list[Path]) -> Iterator[None]:
     assert not Path("/run/containerd").exists(), "this is not for a machine's own containerd"
     (directory / "config").write_text(CONTAINERD.format(directory, IMAGE))
     (directory / "pods.conflist").write_text(CNI)
-    with subprocess.Popen(["containerd", "-l", "error", "-c", directory / "config"]) as daemon:
+    command = ["containerd", "-l", "error", "-c", directory / "config"]
+    with subprocess.Popen(command, env=os.environ | GO_ENVIRONMENT) as daemon:
         try:
             # The ctr of containerd 2 does not wait for the socket.
             anyio.run(until, Path("/run/containerd/containerd.sock").exists)

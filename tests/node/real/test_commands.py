@@ -20,6 +20,11 @@ pytestmark = pytest.mark.system
 SLEEPERS = "ps -o args | grep -oE '(777|888)$'"
 
 
+@pytest.fixture(scope="module")
+def zones() -> str:
+    return "a"
+
+
 @pytest.fixture(scope="module", params=[each for each in MODES if each != "process namespaces"])
 def mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)

@@ -10,6 +10,11 @@ from tests.node.real.site import SERVE, Site, box
 pytestmark = pytest.mark.system
 
 
+@pytest.fixture(scope="module")
+def zones() -> str:
+    return "a"
+
+
 def state(pod: dict, field: str = "containerStatuses") -> dict:
     return (pod["status"].get(field) or [{"restartCount": 0, "state": {}}])[-1]
 

@@ -34,6 +34,11 @@ EMPTY = "volumes: [{name: v, emptyDir: {sizeLimit: %s}}]"
 once_per_engine = pytest.mark.only_with("process loopback", "runc", "cri")
 
 
+@pytest.fixture(scope="module")
+def zones() -> str:
+    return "aa"
+
+
 @pytest.fixture(scope="module", params=MODES)
 def mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)

@@ -26,6 +26,11 @@ h.ThreadingHTTPServer(('', 81), H).serve_forever()" """
 Targets = dict[str, set[tuple[str, int]]]
 
 
+@pytest.fixture(scope="module")
+def controllers() -> list[str]:
+    return ["*"]
+
+
 def targets(site: Site, namespace: str = "") -> tuple[Targets, Targets]:
     """Return the ready addresses and ports by Service: as Endpoints say, and as slices do."""
     plain = {

@@ -34,6 +34,8 @@ def test_the_contract_with_containerd_and_without_root(chosen: str, tmp_path: Pa
         "-q",
         "-p",
         "no:cacheprovider",
+        "-p",
+        "no:trio",
         "-m",
         "not soak",
         f"--basetemp={tmp_path}/t",

@@ -23,6 +23,11 @@ VOLUME = "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]"
 MOUNT = "volumeMounts: [{name: data, mountPath: /data}]"
 
 
+@pytest.fixture(scope="module")
+def controllers() -> list[str]:
+    return ["*"]
+
+
 def inject(site: Site, fault: faults.Fault) -> Any:
     async def run() -> Any:
         return site.cluster.cluster.faults.inject(fault)

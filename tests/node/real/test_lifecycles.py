@@ -59,6 +59,11 @@ SPECS = {
 }
 
 
+@pytest.fixture(scope="module")
+def controllers() -> list[str]:
+    return ["*"]
+
+
 @pytest.fixture
 def https(site: Site) -> Iterator[httpx.Client]:
     with site.https() as client:

@@ -15,6 +15,11 @@ SHARES = "shareProcessNamespace: true"
 TRACES = "securityContext: {capabilities: {add: [SYS_PTRACE]}}"
 
 
+@pytest.fixture(scope="module")
+def zones() -> str:
+    return "a"
+
+
 @pytest.fixture(scope="module", params=["process loopback", "runc loopback", "crun loopback"])
 def mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)

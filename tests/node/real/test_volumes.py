@@ -15,6 +15,11 @@ FORMS = pytest.mark.parametrize("projected", [False, True])
 KINDS = pytest.mark.parametrize("kind", ["configMap", "secret"])
 
 
+@pytest.fixture(scope="module")
+def zones() -> str:
+    return "a"
+
+
 def volume(kind: str, fields: str, projected: bool, mode: int = 0o644, name: str = "v") -> str:
     if projected:
         kind, fields = "projected", f"sources: [{{{kind}: {{{fields}}}}}]"

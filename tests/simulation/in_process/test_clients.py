@@ -16,6 +16,7 @@ from kubernetes_asyncio import client, config, watch
 from kube_actors import Cluster
 from kube_actors.client.remote import connect
 from kube_actors.simulation.determinism import Nondeterminism
+from tests.cluster.few_controllers import SERVICES, only
 
 WEB = """
 apiVersion: v1
@@ -49,7 +50,10 @@ async def web(_: Any) -> None:
 @pytest.mark.system
 @pytest.mark.virtual_time(backend=["asyncio", "trio"], check=True)
 async def test_httpx_reaches_a_service_until_its_node_dies() -> None:
-    async with Cluster(1, 1, images={"web": web}) as cluster, httpx.AsyncClient() as http:
+    async with (
+        Cluster(1, 1, images={"web": web}, controllers=only(*SERVICES)) as cluster,
+        httpx.AsyncClient() as http,
+    ):
         await cluster.client.apply(WEB)
         await anyio.sleep(10)
         assert (await http.get("http://web.default.svc")).text == "hello"
@@ -64,7 +68,7 @@ async def test_httpx_reaches_a_service_until_its_node_dies() -> None:
 @pytest.mark.virtual_time(backend=["asyncio", "trio"])
 @pytest.mark.filterwarnings("ignore:Kubernetes version")
 async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> None:
-    async with Cluster(1, 1) as cluster:
+    async with Cluster(1, 1, controllers=only()) as cluster:
         api = await kr8s.asyncio.api(kubeconfig=str(cluster.write_kubeconfig(tmp_path / "config")))
         assert [node.name async for node in api.get("nodes")] == ["node-1"]
         await api._session.aclose()
@@ -75,7 +79,7 @@ async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> No
 @pytest.mark.system
 @pytest.mark.virtual_time(check=True)
 async def test_kubernetes_asyncio_gets_watch_events_and_aiohttp_reaches_a_service() -> None:
-    async with Cluster(1, 1, images={"web": web}) as cluster:
+    async with Cluster(1, 1, images={"web": web}, controllers=only(*SERVICES)) as cluster:
         await cluster.client.apply(WEB)
         async with await config.new_client_from_config_dict(cluster.kubeconfig) as api:
             pods = client.CoreV1Api(api).list_namespaced_pod
@@ -96,7 +100,7 @@ async def test_coroutine_pod_and_its_threads_read_the_skewed_node_clock() -> Non
         readings.extend([time.time(), await anyio.to_thread.run_sync(time.time)])
         await container.wait_for_stop()
 
-    async with Cluster(1, 1, images={"web": program}) as cluster:
+    async with Cluster(1, 1, images={"web": program}, controllers=only()) as cluster:
         await cluster.client.apply(WEB)
         await cluster.wait_for("pod/web", "Ready")
         cluster.faults.clock_skew("node/node-1", 500)

@@ -8,6 +8,7 @@ import anyio
 import pytest
 
 import kube_actors
+from tests.cluster.few_controllers import QUIET_MASTER, SERVICES, VOLUMES, only
 
 pytestmark = [
     pytest.mark.system,
@@ -52,7 +53,8 @@ def replayed():
     async def main(commands, replicas, disturb):
         pods = [f"{name}-{number}" for name in commands for number in range(replicas)]
         images = {"programs": kube_actors.PythonImage(PROGRAMS)}
-        async with kube_actors.Cluster(1, 3, images=images) as cluster:
+        options = {"timings": QUIET_MASTER, "controllers": only("statefulset", *SERVICES, *VOLUMES)}
+        async with kube_actors.Cluster(1, 3, images=images, **options) as cluster:
             await cluster.client.apply(RIGHTS)
             for name, command in commands.items():
                 manifest = WORKLOAD.replace("NAME", name) % (replicas, command.split())

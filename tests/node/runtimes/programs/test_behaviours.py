@@ -9,6 +9,7 @@ import pytest
 import kube_actors
 from kube_actors import Cluster, PythonImage
 from kube_actors.node.runtimes import namespaces_unavailable
+from tests.cluster.few_controllers import QUIET_MASTER, only
 from tests.node.runtimes.programs.pods import (
     config_map,
     container,
@@ -135,7 +136,9 @@ def test_python_image_behaves_as_on_the_real_kernel(tmp_path, where):
 
     async def main():
         runtime = "process" if where == "real" else "simulated"
-        async with Cluster(1, 1, images={"app": image}, runtime=runtime) as cluster:
+        async with Cluster(
+            1, 1, images={"app": image}, runtime=runtime, timings=QUIET_MASTER, controllers=only()
+        ) as cluster:
             await cluster.client.apply([config_map(key="value"), *(row[0] for row in TABLE)])
             for manifest, code, lines in TABLE:
                 ended = await termination(cluster, name := manifest["metadata"]["name"])

@@ -13,6 +13,7 @@ import kube_actors
 from kube_actors import Cluster, PythonImage
 from kube_actors.node.images import parse_images
 from kube_actors.serialization import Malformed
+from tests.cluster.few_controllers import EVICTION, QUIET_MASTER, VOLUMES, only
 from tests.node.runtimes.programs.pods import (
     config_map,
     container,
@@ -48,6 +49,7 @@ time.sleep(1e6)"""
 @asynccontextmanager
 async def running(directory, *manifests, images=(), **options):
     images = {"app": PythonImage(directory, working_dir="/app"), **dict(images)}
+    options = {"timings": QUIET_MASTER, "controllers": only(*VOLUMES, *EVICTION), **options}
     async with Cluster(1, 1, images=images, **options) as cluster:
         await cluster.client.apply(list(manifests))
         await anyio.sleep(10)
