@@ -24,11 +24,13 @@ from importlib import import_module
 
 PRELOADED = (
     "anyio._backends._trio",
+    "cattrs",
     "yaml",
     "kube_actors.cli.master",
     "kube_actors.cli.node",
     "kube_actors.cli.run",
     "kube_actors.cli.up",
+    "kube_actors.etcd",
     "kube_actors.node.runtimes.process.runtime",
 )
 POD = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}]}}"
