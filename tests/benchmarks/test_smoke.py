@@ -3,12 +3,11 @@
 import json
 import re
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.examples.preloaded import preloaded_programs
+from tests.fork_server import preloaded_python
 
 ROOT = Path(__file__).parents[2]
 NAMES = sorted(
@@ -25,16 +24,10 @@ def test_the_manual_names_benchmarks_that_exist() -> None:
     assert named <= set(NAMES)
 
 
-@pytest.fixture(scope="module")
-def python() -> Iterator[Path]:
-    with preloaded_programs() as directory:
-        yield directory / "python"
-
-
 @pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
-def test_a_benchmark_reports_its_figures(name: str, python: Path, tmp_path: Path) -> None:
-    stdout, command = tmp_path / "stdout", [python, "-m", name, "--smoke", "--json"]
+def test_a_benchmark_reports_its_figures(name: str, tmp_path: Path) -> None:
+    stdout, command = tmp_path / "stdout", [preloaded_python(), "-m", name, "--smoke", "--json"]
     with stdout.open("wb") as file:
         subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=file, check=True)
     records = [json.loads(line) for line in stdout.read_text("utf-8").splitlines()]

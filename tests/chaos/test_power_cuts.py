@@ -7,7 +7,7 @@ import pytest
 
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
-from tests.testing.interpreter import offline_module
+from tests.fork_server import offline_module
 
 pytestmark = pytest.mark.system
 

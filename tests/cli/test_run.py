@@ -10,8 +10,8 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors.cli import main
+from tests.fork_server import run_forked
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
-from tests.processes.forked import run_forked
 from tests.programs import KUBECTL
 
 pytestmark = pytest.mark.system

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from tests.cluster.leftovers import processes_below
-from tests.processes.forked import Forked
+from tests.fork_server import Forked
 from tests.programs import KUBECTL
 
 MANIFEST = """

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.compat.conftest import RELEASES
-from tests.testing.interpreter import preloaded_python
+from tests.fork_server import preloaded_python
 
 ROOT = Path(__file__).parents[2]
 PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not trio"]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.testing.interpreter import preloaded_pytest
+from tests.fork_server import preloaded_pytest
 
 ROOT = Path(__file__).parent.parent.parent
 EXAMPLES = ROOT / "examples"

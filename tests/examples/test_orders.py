@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.testing.interpreter import offline_module
+from tests.fork_server import offline_module
 
 pytestmark = [pytest.mark.system("redis-server"), pytest.mark.timeout(900)]
 

@@ -12,7 +12,7 @@ import pytest
 
 from kube_actors.cli import main
 from tests.examples.manual import PATH, TUTORIALS, Block, Terminal, read_blocks, shows
-from tests.examples.preloaded import preloaded_programs
+from tests.fork_server import preloaded_programs
 
 BLOCKS = read_blocks()
 PYTHON = [each for each in BLOCKS if each.language == "python"]
@@ -53,9 +53,8 @@ def unnamed_files(page: str) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def path() -> Iterator[list[str]]:
-    with preloaded_programs() as directory:
-        yield [str(directory), *PATH]
+def path() -> list[str]:
+    return [str(preloaded_programs()), *PATH]
 
 
 @contextmanager

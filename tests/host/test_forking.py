@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes.forked import run_forked
+from tests.fork_server import run_forked
 
 pytestmark = pytest.mark.system
 

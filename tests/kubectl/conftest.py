@@ -14,8 +14,8 @@ import anyio
 import orjson
 import pytest
 
+from tests.fork_server import Forked
 from tests.polling import until
-from tests.processes.forked import Forked
 from tests.processes.masters import Api
 from tests.programs import GO_ENVIRONMENT, KUBECTL
 

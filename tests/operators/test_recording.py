@@ -18,9 +18,9 @@ from kube_actors.operators.scenario_recorder.scenario import _leave_out_unmet_wa
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.steps import parse_steps
+from tests.fork_server import offline_module
 from tests.operators.corpus import FOLDER, SETUP
 from tests.operators.scripts import QUICK, script
-from tests.testing.interpreter import offline_module
 
 
 def config(name, metadata=(), **fields):

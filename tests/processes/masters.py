@@ -21,9 +21,9 @@ from attrs import evolve, frozen
 
 from kube_actors.cluster import claim_block
 from kube_actors.cluster.processes import PkiDirectory
+from tests.fork_server import Forked
 from tests.polling import pause
 from tests.ports import free_ports
-from tests.processes.forked import Forked
 from tests.programs import GO_ENVIRONMENT, KUBECTL
 
 PATIENCE_S = 120.0

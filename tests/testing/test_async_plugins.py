@@ -6,7 +6,7 @@ import pytest
 import sniffio
 
 from kube_actors import Cluster
-from tests.testing.interpreter import preloaded_pytest
+from tests.fork_server import preloaded_pytest
 from tests.testing.suites import run_suite
 
 WITH_PYTEST_ASYNCIO = """

@@ -11,8 +11,8 @@ from kubernetes import client, config
 from kube_actors.api import StatusError
 from kube_actors.cluster import AlreadyRunning, NotRunning
 from kube_actors.testing import BlockingCluster
+from tests.fork_server import preloaded_pytest
 from tests.programs import KUBECTL
-from tests.testing.interpreter import preloaded_pytest
 from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.real_time

@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
+from tests.fork_server import preloaded_pytest
 from tests.programs import INSTALL
-from tests.testing.interpreter import preloaded_pytest
 from tests.testing.suites import outcome, run_suite
 
 MARKED = """

@@ -4,8 +4,8 @@ import sys
 
 import pytest
 
+from tests.fork_server import offline_module, preloaded_pytest
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
-from tests.testing.interpreter import offline_module, preloaded_pytest
 from tests.testing.suites import outcome, run_suite
 
 pytestmark = pytest.mark.system
