@@ -35,6 +35,8 @@ os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
 os.environ["MPLCONFIGDIR"] = str(Path(__file__).parents[1] / "build" / "matplotlib")
 # Every pytest that a test starts would spend a second on importing this plugin.
 os.environ["PYTEST_ADDOPTS"] = f"{os.environ.get('PYTEST_ADDOPTS', '')} -p no:schemathesis"
+# Collecting garbage takes a seventh of the start of a Go program such as kubectl.
+os.environ["GOGC"] = "400"
 # A shell starts a background job with SIGINT ignored, and children would inherit that.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -11,8 +11,6 @@ from pathlib import Path
 INSTALL = (str(Path(__file__).parents[1] / ".ci" / "install"), sys.prefix)
 """The command that installs packages; an interpreter and pip's arguments follow."""
 SEARCH_PATH = (f"{sys.prefix}/programs/bin", *os.get_exec_path(), "/usr/sbin", "/sbin")
-GO_ENVIRONMENT = {"GOGC": "400"}
-"""Collecting garbage takes a seventh of the start of a Go program such as kubectl."""
 
 
 def find_program(name: str) -> str | None:

@@ -1,7 +1,6 @@
 """A real kube-apiserver on a real etcd, without controllers or nodes."""
 
 import json
-import os
 import ssl
 import subprocess
 import time
@@ -15,7 +14,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from tests.etcd.real_etcd import START_S, free_port, real_etcd
-from tests.programs import GO_ENVIRONMENT, find_program
+from tests.programs import find_program
 
 
 @contextmanager
@@ -49,9 +48,7 @@ def real_apiserver(directory: Path, *flags: str) -> Iterator[Path]:
             "service-account-signing-key-file": directory / "key",
         }
         command = [program, *(f"--{name}={value}" for name, value in options.items()), *flags]
-        with subprocess.Popen(
-            command, stdout=log, stderr=log, env=os.environ | GO_ENVIRONMENT
-        ) as process:
+        with subprocess.Popen(command, stdout=log, stderr=log) as process:
             try:
                 _wait_ready(process, url, directory)
                 cluster = {"server": url, "certificate-authority": "apiserver.crt"}

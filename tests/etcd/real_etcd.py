@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.ports import free_ports
-from tests.programs import ETCD, ETCDCTL, GO_ENVIRONMENT
+from tests.programs import ETCD, ETCDCTL
 
 START_S = 120.0
 PATIENT = ("--dial-timeout=60s", "--command-timeout=60s")
@@ -127,5 +127,5 @@ def etcdctl(
         check=False,
         input=stdin,
         cwd=cwd,
-        env={**os.environ, **GO_ENVIRONMENT, "ETCDCTL_API": "3"},
+        env={**os.environ, "ETCDCTL_API": "3"},
     )

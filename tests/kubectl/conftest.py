@@ -17,7 +17,7 @@ import pytest
 from tests.fork_server import Forked
 from tests.polling import until
 from tests.processes.masters import Api
-from tests.programs import GO_ENVIRONMENT, KUBECTL
+from tests.programs import KUBECTL
 
 _NUMBERS = itertools.count(1)
 
@@ -34,7 +34,7 @@ class Kubectl:
     def environment(self) -> dict[str, str]:
         """What kubectl is run with; its caches go beside the kubeconfig."""
         home = str(self.kubeconfig.parent)
-        return {**os.environ, **GO_ENVIRONMENT, "KUBECONFIG": str(self.kubeconfig), "HOME": home}
+        return {**os.environ, "KUBECONFIG": str(self.kubeconfig), "HOME": home}
 
     def start(self, *args: str) -> "subprocess.Popen[str]":
         """Start it and leave it running; its stdout is a pipe of lines."""

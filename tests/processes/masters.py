@@ -24,7 +24,7 @@ from kube_actors.cluster.processes import PkiDirectory
 from tests.fork_server import Forked
 from tests.polling import pause
 from tests.ports import free_ports
-from tests.programs import GO_ENVIRONMENT, KUBECTL
+from tests.programs import KUBECTL
 
 PATIENCE_S = 120.0
 BUSY = (OSError, http.client.HTTPException, ssl.SSLError)
@@ -278,7 +278,6 @@ class Masters:
             timeout=PATIENCE_S,
             env={
                 **os.environ,
-                **GO_ENVIRONMENT,
                 "KUBECONFIG": str(self.kubeconfig(name)),
                 "HOME": home,
             },

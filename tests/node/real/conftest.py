@@ -1,7 +1,6 @@
 """Clusters of each runtime and network that the machine allows; others are skipped, with why."""
 
 import functools
-import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -19,7 +18,6 @@ from tests.node.real.archives import BUSYBOX, busybox, layout, saved, web_image
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.polling import until
-from tests.programs import GO_ENVIRONMENT
 
 IMAGES = {
     "echo": Image(
@@ -136,7 +134,7 @@ def containerd(directory: Path, archives: list[Path]) -> Iterator[None]:
     (directory / "config").write_text(CONTAINERD.format(directory, IMAGE))
     (directory / "pods.conflist").write_text(CNI)
     command = ["containerd", "-l", "error", "-c", directory / "config"]
-    with subprocess.Popen(command, env=os.environ | GO_ENVIRONMENT) as daemon:
+    with subprocess.Popen(command) as daemon:
         try:
             # The ctr of containerd 2 does not wait for the socket.
             anyio.run(until, Path("/run/containerd/containerd.sock").exists)
