@@ -144,6 +144,24 @@ async def test_the_binding_that_allows_is_named_as_kubernetes_names_it() -> None
 
 
 @pytest.mark.anyio
+@pytest.mark.parametrize("kinds", [("User", "Group"), ("Group", "User")])
+async def test_the_first_of_several_bindings_that_allow_is_named(kinds) -> None:
+    sink = MemoryLog()
+    group = {"apiGroup": "rbac.authorization.k8s.io"}
+    async with world(**audited(sink, ENDS)) as w:
+        for name, kind in zip("ab", kinds, strict=True):
+            await w.ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+                "metadata": {"name": name},
+                "roleRef": {**group, "kind": "ClusterRole", "name": "view"},
+                "subjects": [{**group, "kind": kind, "name": each} for each in ("bob", "ann")],
+            })  # fmt: skip
+        await w.ok("GET", MAPS, user="ann", groups=("ann",))
+        (event,) = events(sink, "ann")
+    reason = event["annotations"]["authorization.k8s.io/reason"]
+    assert reason.endswith(f'"a" of ClusterRole "view" to {kinds[0]} "ann"')
+
+
+@pytest.mark.anyio
 async def test_who_is_impersonated_stands_beside_who_asks() -> None:
     sink = MemoryLog()
     async with world(**audited(sink, ENDS)) as w:

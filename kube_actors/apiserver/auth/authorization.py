@@ -4,8 +4,7 @@ Rules are collected per user from the watch cache, and cached until a role or bi
 ``system:masters`` may do everything.
 """
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
 
 import attrs
 
@@ -13,12 +12,14 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, errors, remembered
 from kube_actors.api.selectors import FieldSelector
 from kube_actors.apiserver.auth.covering import url_matches
-from kube_actors.apiserver.cache import WatchCache
+from kube_actors.apiserver.cache import Entry, WatchCache
 from kube_actors.apiserver.request import User
 
 GROUP = "rbac.authorization.k8s.io"
 _USERS_MAX = 4096
 _NO_FIELDS = FieldSelector()
+_Subject = tuple[str, str]
+"""The kind, "User" or "Group", and the name."""
 
 
 @frozen
@@ -99,6 +100,7 @@ class Authorizer:
         self._versions: tuple[int, ...] = ()
         self._known: Callable[[User], _Bound] = self._gather
         self._compiled: dict[tuple[str, str, str], tuple[Rule, ...]] = {}
+        self._bindings: dict[_Subject, dict[int, Entry]] = {}
 
     def allows(self, user: User, asked: Attributes) -> bool:
         """Check whether any of the user's roles allows a request; ``system:masters`` always may."""
@@ -135,6 +137,8 @@ class Authorizer:
     def _bound_to(self, user: User) -> _Bound:
         versions = tuple(source.version for source in self._sources)
         if versions != self._versions:
+            _, cluster_bindings, _, bindings = self._sources
+            self._bindings = _index_by_subject((*cluster_bindings.entries(), *bindings.entries()))
             self._versions, self._compiled = versions, {}
             self._known = remembered(_USERS_MAX)(self._gather)
         return self._known(user)
@@ -153,16 +157,15 @@ class Authorizer:
         return None if entry is None else list(entry.decode().get("rules") or ())
 
     def _gather(self, user: User) -> _Bound:
-        _, cluster_bindings, _, bindings = self._sources
+        keys = {("User", user.name), *(("Group", group) for group in user.groups)}
+        entries = dict(item for key in keys for item in self._bindings.get(key, {}).items())
         rules: list[Rule] = []
         reasons: list[str] = []
         absent = []
-        for entry in (*cluster_bindings.entries(), *bindings.entries()):
+        for _, entry in sorted(entries.items()):
             binding, namespace = entry.decode(), entry.namespace
-            subjects, role = binding.get("subjects") or (), binding["roleRef"]
-            subject = next((each for each in subjects if _is_subject(user, each, namespace)), None)
-            if subject is None:
-                continue
+            subjects, role = binding["subjects"], binding["roleRef"]
+            subject = next(each for each in subjects if _subject_key(each, namespace) in keys)
             found = self._compiled_role(role, namespace)
             rules += found
             reasons += [_reason(binding, subject, namespace)] * len(found)
@@ -190,16 +193,20 @@ def _reason(binding: Object, subject: Object, namespace: str) -> str:
     return f'RBAC: allowed by {where} of {role["kind"]} "{role["name"]}" to {kind} "{name}"'
 
 
-def _is_subject(user: User, subject: dict[str, Any], namespace: str) -> bool:
-    kind, name = subject.get("kind"), subject.get("name", "")
-    if kind == "User":
-        return bool(name == user.name)
-    if kind == "Group":
-        return name in user.groups
+def _subject_key(subject: Object, namespace: str) -> _Subject:
+    kind, name = subject.get("kind", ""), subject.get("name", "")
     if kind == "ServiceAccount":
-        where = subject.get("namespace") or namespace
-        return user.name == f"system:serviceaccount:{where}:{name}"
-    return False
+        return "User", f"system:serviceaccount:{subject.get('namespace') or namespace}:{name}"
+    return kind, name
+
+
+def _index_by_subject(bindings: Iterable[Entry]) -> dict[_Subject, dict[int, Entry]]:
+    """Return the bindings that name each subject, by their position in ``bindings``."""
+    index: dict[_Subject, dict[int, Entry]] = {}
+    for position, entry in enumerate(bindings):
+        for subject in entry.decode().get("subjects") or ():
+            index.setdefault(_subject_key(subject, entry.namespace), {})[position] = entry
+    return index
 
 
 def _compile(rule: Object, namespace: str) -> Rule:
