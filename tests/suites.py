@@ -21,6 +21,9 @@ ALLOWED_SKIPS = (
 )
 """Reasons for a system test to skip in CI. Each is a property of the kernel, not of the set-up."""
 
+MOSTLY_WAITING = ("tests/etcd/", "tests/faults/", "tests/node/real/", "tests/processes/")
+"""The folders whose system tests spend most of their time waiting for real processes."""
+
 _ONLY_SYSTEM = re.compile(rb"^pytestmark = .*pytest\.mark\.system\b", re.MULTILINE)
 
 # Workers inherit the variable, so they agree on it.
@@ -63,6 +66,13 @@ def pytest_itemcollected(item):
             f"{item.nodeid} is marked soak, but does not use the fixture first_seed. "
             "A test with a fixed result belongs in make test or make test-system."
         )
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    """Let one worker do the waiting while the others compute, not all of them at the end."""
+    if config.option.markexpr == "system and not soak":
+        items.sort(key=lambda item: not item.nodeid.startswith(MOSTLY_WAITING))
 
 
 @pytest.hookimpl(tryfirst=True)
