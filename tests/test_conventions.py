@@ -2,13 +2,13 @@
 
 import ast
 import functools
-import gc
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.syntax_trees import parsed
 from tests.test_structure import statements
 
 pytestmark = pytest.mark.system
@@ -161,13 +161,6 @@ def _release_trees():
     yield
     parsed.cache_clear()
     nodes.cache_clear()
-
-
-@functools.cache
-def parsed(path: Path) -> ast.Module:
-    tree = ast.parse(path.read_text(encoding="utf-8"), str(path))
-    gc.freeze()  # Otherwise the collector scans all cached trees again and again.
-    return tree
 
 
 @functools.cache

@@ -6,12 +6,13 @@ are described in CONTRIBUTING; the layers are import-linter's (``make layers``).
 
 import ast
 import functools
-import gc
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 import pytest
+
+from tests.syntax_trees import parsed
 
 pytestmark = pytest.mark.system
 
@@ -38,11 +39,8 @@ def _release_trees():
 
 @functools.cache
 def library() -> Modules:
-    modules = {}
-    for path in sorted((ROOT / "kube_actors").rglob("*.py")):
-        modules[module_name(path)] = ast.parse(path.read_text(encoding="utf-8"), str(path))
-        gc.freeze()  # Otherwise the collector scans all earlier trees again and again.
-    return modules
+    paths = sorted((ROOT / "kube_actors").rglob("*.py"))
+    return {module_name(path): parsed(path) for path in paths}
 
 
 @functools.cache

@@ -69,20 +69,13 @@ def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
         f"for name in {SCENARIOS}:\n"
         "    for seed in (1, 2, 3): print(find(name).run(seed).digest)"
     )
-    digests = {
-        subprocess.run(
-            [sys.executable, "-c", program],
-            env={**os.environ, "PYTHONHASHSEED": hash_seed},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for hash_seed in ("1", "4242")
-    }
+    hash_seed = "4242" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
+    env = os.environ | {"PYTHONHASHSEED": hash_seed}
+    digests = subprocess.check_output([sys.executable, "-c", program], env=env, text=True)
     local_digests = "".join(
         shared_run(name, seed).digest + "\n" for name in SCENARIOS for seed in (1, 2, 3)
     )
-    assert digests == {local_digests}
+    assert digests == local_digests
 
 
 def test_run_without_faults_elects_once_and_answers_everything() -> None:
