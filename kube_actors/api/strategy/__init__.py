@@ -6,6 +6,7 @@ upstream does. Pure: time and identity are arguments.
 
 from kube_actors.api.strategy.normal_form import normalized
 from kube_actors.api.strategy.preparation import (
+    LOCALLY_AVAILABLE,
     counts_generation,
     graceful_deletion_s,
     prepare_for_create,
@@ -13,6 +14,7 @@ from kube_actors.api.strategy.preparation import (
 )
 
 __all__ = [
+    "LOCALLY_AVAILABLE",
     "normalized",
     "counts_generation",
     "graceful_deletion_s",

@@ -64,6 +64,8 @@ _METADATA_KEPT = {
     ("resource.k8s.io", "ResourceClaim"),
     ("storage.k8s.io", "VolumeAttachment"),
 }
+LOCALLY_AVAILABLE = ("True", "Local", "Local APIServices are always available")
+"""Status, reason and message of the condition ``Available`` of an APIService without a Service."""
 
 
 def counts_generation(kind: Kind) -> bool:
@@ -180,12 +182,22 @@ def _secret_names(new: Object, old: Object | None = None) -> Object:
     return edited_each(new, "secrets", lambda each: only(each, "name"))
 
 
+def _available_if_local(obj: Object) -> Object:
+    if (obj.get("spec") or {}).get("service") is not None:
+        return obj
+    status, reason, message = LOCALLY_AVAILABLE
+    condition = {"type": "Available", "status": status, "reason": reason, "message": message}
+    condition["lastTransitionTime"] = obj["metadata"].get("creationTimestamp")
+    return {**obj, "status": {"conditions": [condition]}}
+
+
 _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
     ("", "Service"): with_families,
     ("", "PersistentVolumeClaim"): _data_sources,
     ("", "ServiceAccount"): _secret_names,
     ("apps", "DaemonSet"): _template_generation,
     ("apiextensions.k8s.io", "CustomResourceDefinition"): _stored_versions,
+    ("apiregistration.k8s.io", "APIService"): _available_if_local,
     ("", "Namespace"): _namespace_finalizer,
     ("", "Pod"): strategy_pods.fresh,
     ("batch", "Job"): _job_selector,

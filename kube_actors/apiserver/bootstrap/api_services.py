@@ -20,6 +20,7 @@ import orjson
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
+from kube_actors.api.strategy import LOCALLY_AVAILABLE
 from kube_actors.apiserver.aggregation import SIMULATED, Remote
 from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.cache import Change, Entry
@@ -52,10 +53,10 @@ Found = tuple[str, str, str]
 _US = User("system:kube-aggregator", ("system:masters",))
 
 
-def local_services(kinds: Kinds, timestamp: str) -> list[Object]:
+def local_services(kinds: Kinds) -> list[Object]:
     """Return the APIServices of built-in kinds, with priorities in discovery order. Pure."""
     return [
-        local_service(group.name, version, _TOP - _STEP * place, 100 - rank, _HERE, timestamp)
+        local_service(group.name, version, _TOP - _STEP * place, 100 - rank, _HERE)
         for place, group in enumerate(kinds.groups())
         for rank, version in enumerate(group.versions)
         if group.name not in (GROUP, _METRICS)
@@ -63,7 +64,7 @@ def local_services(kinds: Kinds, timestamp: str) -> list[Object]:
 
 
 def local_service(
-    group: str, version: str, group_priority: int, priority: int, managed: str, timestamp: str
+    group: str, version: str, group_priority: int, priority: int, managed: str
 ) -> Object:
     """Return the APIService of a group version that is served here. Pure."""
     spec = {"version": version, "groupPriorityMinimum": group_priority, "versionPriority": priority}
@@ -74,11 +75,7 @@ def local_service(
         "kind": "APIService",
         "metadata": {"name": f"{version}.{group}", "labels": {_MANAGED: managed}},
         "spec": spec,
-        "status": {"conditions": [_condition("Available", *_LOCAL, timestamp)]},
     }
-
-
-_LOCAL = ("True", "Local", "Local APIServices are always available")
 
 
 def _condition(kind: str, status: str, reason: str, message: str, timestamp: str) -> Object:
@@ -145,7 +142,7 @@ async def _follow_definitions(server: Server) -> None:
     wanted = {f"{each.version}.{each.group}": each for each in server.kinds.all() if each.custom}
     for name, each in wanted.items():
         if cached.get("", name) is None:
-            obj = local_service(each.group, each.version, _CUSTOM, 100, _DEFINED, timestamp)
+            obj = local_service(each.group, each.version, _CUSTOM, 100, _DEFINED)
             value = encode_value(created(kind, obj, uid=server.uid(), timestamp=timestamp))
             key = object_key(GROUP, PLURAL, "", name)
             await server.store.txn(Txn((absent(key),), (Put(key, Blob(value)),)))
@@ -188,7 +185,7 @@ async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found 
     namespace of its simulated pods can be deleted.
     """
     if remote is None:
-        return {"Available": _LOCAL, SIMULATED: None}
+        return {"Available": LOCALLY_AVAILABLE, SIMULATED: None}
     service = remote.service
     simulated = "True", SIMULATED, f"the pods of {service.host} are simulated and not called"
     missing = _without_place(server, remote)

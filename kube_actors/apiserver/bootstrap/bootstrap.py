@@ -139,7 +139,7 @@ def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
         if template.key not in there:
             yield template.key, template.value(server.uid(), timestamp)
     yield from missing_flow_control(server)
-    services = local_services(server.config.kinds, timestamp)
+    services = local_services(server.config.kinds)
     yield from _absent(server, (*initial_objects(server.config), *services), timestamp)
 
 
