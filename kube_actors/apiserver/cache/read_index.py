@@ -64,6 +64,8 @@ class ReadIndex:
         if self._cache.revision >= wanted:
             self._wanted = store_revision, now_s
         elif now_s - since_s >= self._cache_timeout_s:
+            # An unready server may get no reads, and only a read lets etcd's watch see its stall.
+            self._wake.set()
             return _lagging(store_revision, self._cache.revision)
         return None
 
