@@ -10,6 +10,9 @@ import socket
 import sys
 from contextlib import suppress
 
+FORWARDED = (signal.SIGINT, signal.SIGTERM, signal.SIGUSR1)
+"""SIGUSR1 is passed on as SIGKILL. SIGKILL itself would end this process before the fork."""
+
 
 def request_fork(address, descriptors, arguments, directory, environment) -> socket.socket:
     """Return the connection. The server kills the fork when it closes."""
@@ -28,16 +31,18 @@ def read_number(server: socket.socket) -> int:
 def main(address: str, *arguments: str) -> int:
     def forward(number: int, _: object) -> None:
         with suppress(ProcessLookupError):
-            os.kill(pid, number)
+            os.kill(pid, signal.SIGKILL if number == signal.SIGUSR1 else number)
 
     descriptors = [0, 1, 2]
     if arguments[0] == "--same-network":
         arguments = arguments[1:]
         descriptors.append(os.open("/proc/self/ns/net", os.O_RDONLY))
+    signal.pthread_sigmask(signal.SIG_BLOCK, FORWARDED)  # Until the fork's id is known.
     with request_fork(address, descriptors, arguments, ".", os.environ) as server:
         pid = read_number(server)
-        signal.signal(signal.SIGINT, forward)
-        signal.signal(signal.SIGTERM, forward)
+        for number in FORWARDED:
+            signal.signal(number, forward)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, FORWARDED)
         return read_number(server)
 
 

@@ -109,6 +109,7 @@ def preload_children(client_command: list[str]) -> None:
     def start_client(process, args, *others, **options):
         if " ".join(map(str, args)).startswith(ours):
             args = [*client_command, *args[1:]]
+            process.kill = lambda: process.send_signal(signal.SIGUSR1)
         start(process, args, *others, **options)
 
     subprocess.Popen.__init__ = start_client

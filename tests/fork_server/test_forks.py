@@ -43,3 +43,25 @@ def test_an_offline_module_has_another_network(tmp_path):
     (tmp_path / "program.py").write_text(program, encoding="utf-8")
     its = int(subprocess.check_output(offline_module("program"), cwd=tmp_path))
     assert its != os.stat("/proc/self/ns/net").st_ino
+
+
+KILLS_ITS_CHILD = """
+import os, subprocess, sys, time
+if sys.argv[1:]:
+    print(os.getpid()), time.sleep(60)
+else:
+    for _ in range(5):
+        command = [sys.executable, "-m", "benchmarks.program", "child"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as child:
+            pid = int(child.stdout.readline())
+            child.kill()
+        print(pid != child.pid, os.path.exists(f"/proc/{pid}"))
+"""
+
+
+def test_a_benchmarks_killed_child_is_gone_when_it_has_been_waited_for(tmp_path):
+    (tmp_path / "benchmarks").mkdir()
+    (tmp_path / "benchmarks/__init__.py").touch()
+    (tmp_path / "benchmarks/program.py").write_text(KILLS_ITS_CHILD, encoding="utf-8")
+    output = subprocess.check_output([preloaded_python(), "-m", "benchmarks.program"], cwd=tmp_path)
+    assert output == b"True False\n" * 5
