@@ -43,7 +43,10 @@ def main(address: str, *arguments: str) -> int:
         for number in FORWARDED:
             signal.signal(number, forward)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, FORWARDED)
-        return read_number(server)
+        code = read_number(server)
+    if code == -signal.SIGKILL:  # The caller tells a kill from a failure by the sign.
+        signal.raise_signal(signal.SIGKILL)
+    return code
 
 
 if __name__ == "__main__":

@@ -55,7 +55,7 @@ else:
         with subprocess.Popen(command, stdout=subprocess.PIPE) as child:
             pid = int(child.stdout.readline())
             child.kill()
-        print(pid != child.pid, os.path.exists(f"/proc/{pid}"))
+        print(pid != child.pid, os.path.exists(f"/proc/{pid}"), child.returncode)
 """
 
 
@@ -64,4 +64,4 @@ def test_a_benchmarks_killed_child_is_gone_when_it_has_been_waited_for(tmp_path)
     (tmp_path / "benchmarks/__init__.py").touch()
     (tmp_path / "benchmarks/program.py").write_text(KILLS_ITS_CHILD, encoding="utf-8")
     output = subprocess.check_output([preloaded_python(), "-m", "benchmarks.program"], cwd=tmp_path)
-    assert output == b"True False\n" * 5
+    assert output == b"True False -9\n" * 5
