@@ -56,9 +56,8 @@ platforms: $(STAMP)
 	@status=0; for platform in $(PLATFORMS); do \
 	  .ci/platforms $$platform $(BIN)/python $(ARGS) || status=1; done; exit $$status
 
-soak: $(COMPILED)
-	$(PYTEST) -m soak $(ARGS)
-	HYPOTHESIS_PROFILE=explore $(PYTEST) -m hypothesis $(ARGS)
+soak: $(COMPILED) programs
+	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "soak or hypothesis" $(ARGS)
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

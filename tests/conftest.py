@@ -22,7 +22,12 @@ settings.register_profile(
     "fixed", derandomize=True, max_examples=50, deadline=None, suppress_health_check=_MACHINE
 )
 settings.register_profile(
-    "explore", deadline=None, max_examples=1000, suppress_health_check=_MACHINE
+    "explore",
+    derandomize=False,  # Under CI=true, Hypothesis' default is True.
+    print_blob=True,
+    max_examples=1000,
+    deadline=None,
+    suppress_health_check=_MACHINE,
 )
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
 if settings.default.derandomize:

@@ -37,7 +37,7 @@ def first_seed() -> int:
 
 
 def pytest_report_header(config):
-    return f"SOAK_SEED={FIRST_SEED}" if config.option.markexpr == "soak" else []
+    return f"SOAK_SEED={FIRST_SEED}" if config.option.markexpr.startswith("soak") else []
 
 
 def pytest_ignore_collect(collection_path, config):

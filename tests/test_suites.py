@@ -1,6 +1,9 @@
 """The rules of the suites hold: a hidden skip and a soak test with a fixed result are errors."""
 
+import os
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -74,3 +77,11 @@ def test_a_system_test_that_its_suite_would_miss_is_an_error(tmp_path):
 def test_a_soak_test_must_take_new_seeds(tmp_path):
     output = run(tmp_path, "import pytest\n@pytest.mark.soak\ndef test_fixed(): pass")
     assert "does not use the fixture first_seed" in output
+
+
+@pytest.mark.system
+def test_soak_draws_new_examples_in_ci_too():
+    code = "import tests.conftest, hypothesis; print(hypothesis.settings().derandomize)"
+    env = {**os.environ, "CI": "true", "HYPOTHESIS_PROFILE": "explore"}
+    root = Path(__file__).parents[1]
+    assert subprocess.check_output([sys.executable, "-c", code], env=env, cwd=root) == b"False\n"

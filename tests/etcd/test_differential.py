@@ -17,6 +17,7 @@ from kube_actors.grpc import Channel, GrpcError
 from tests.etcd.real_etcd import RealEtcd
 from tests.etcd.requests import ANSWERS, Step, shift, steps
 from tests.etcd.wires import etcd_world
+from tests.property_examples import examples
 
 pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
@@ -89,7 +90,7 @@ def _run(url: str, sequence: list[Step]) -> None:
 
 
 @settings(
-    max_examples=60,
+    max_examples=examples(60),
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(sequence=st.lists(steps, min_size=5, max_size=25))

@@ -237,15 +237,6 @@ async def _compare(url: str, script: list[Any]) -> None:
         tasks.cancel_scope.cancel()
 
 
-def _scripts() -> list[Any]:
-    """Waiting for silence takes long: the two that ask most go always, the others with soak."""
-    often = ("ids are given", "from the past")
-    return [
-        pytest.param(name, marks=() if name.startswith(often) else pytest.mark.system)
-        for name in SCRIPTS
-    ]
-
-
-@pytest.mark.parametrize("name", _scripts())
+@pytest.mark.parametrize("name", SCRIPTS)
 def test_watches_tell_what_those_of_a_real_etcd_tell(etcd: RealEtcd, name: str) -> None:
     anyio.run(_compare, etcd.url, SCRIPTS[name])

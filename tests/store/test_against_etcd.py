@@ -41,6 +41,7 @@ from kube_actors.store.state import (
     read_range,
 )
 from tests.etcd.real_etcd import real_etcd
+from tests.property_examples import examples
 
 from .etcd_gateway import EtcdGateway
 
@@ -227,7 +228,7 @@ def single_txn(*operations: Any) -> list[Any]:
     return [Txn((), operations)]
 
 
-@settings(max_examples=150)
+@settings(max_examples=examples(150))
 @example(script=single_txn(Put(b"a", Blob(b"new")), Range(b"a", revision=NOW), Range(b"a")))
 @example(script=single_txn(Range(b"a", revision=-1)))
 @example(script=single_txn(DeleteRange(b"c", b"a"), Put(b"b", Blob(b""))))

@@ -38,7 +38,7 @@ specs = st.fixed_dictionaries(
 )
 configurations = specs.map(lambda spec: widget(**spec))
 _SHAPE = shape_of(WIDGETS)
-law = settings(max_examples=40)
+law = settings(max_examples=examples(40))
 
 
 def fields(obj: Object, *, whole: bool = False) -> Fields:

@@ -17,6 +17,7 @@ from kube_actors.api.cel import (
 )
 from kube_actors.api.cel.types import DYN
 from tests.api.cel.test_upstream import DATA, ENVIRONMENTS, LINES
+from tests.property_examples import examples
 
 PIECES = [
     *("self", "self.a", "x", "1", "-1", "2u", "1.5", "'a'", "b'a'", "null", "true", "[]", "{}"),
@@ -51,7 +52,7 @@ def test_any_text_is_compiled_or_refused(text: str) -> None:
     assert is_well_behaved(program.evaluate({"self": {"a": [1, "a", None]}, "oldSelf": {}}))
 
 
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 @given(st.sampled_from(TAKEN), JSON)
 def test_any_data_gives_a_value_or_an_error(case: tuple[str, str], data: Any) -> None:
     """Data of any shape, for expressions that take it as it is and for those that declare it."""
@@ -65,7 +66,7 @@ def test_any_data_gives_a_value_or_an_error(case: tuple[str, str], data: Any) ->
     assert is_well_behaved(program.evaluate(values))
 
 
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 @given(st.sampled_from(TAKEN), st.integers(0, 60))
 def test_no_evaluation_costs_more_than_it_may(case: tuple[str, str], cost_max: int) -> None:
     name, text = case
