@@ -37,7 +37,7 @@ RULES = st.builds(
     FaultRule,
     st.just("status"),
     users=st.lists(st.text()).map(tuple),
-    after=st.integers(0),
+    after=st.integers(0, 2**64 - 1),
     code=st.sampled_from((409, 500)),
     end_s=st.floats(0, 100),
 )

@@ -2,7 +2,7 @@
 
 import pytest
 import re2
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kube_actors.api.patterns import MalformedPattern, RegexTooExpensive, compile_pattern
@@ -23,9 +23,13 @@ def longer(parts: st.SearchStrategy[str]) -> st.SearchStrategy[str]:
 PATTERNS = st.recursive(st.sampled_from(LEAVES), longer, max_leaves=8)
 
 
+@example(r"\B", "AéA")
 @given(PATTERNS, st.text("abAé \n", max_size=8))
 def test_a_pattern_finds_what_re2_finds(pattern: str, text: str) -> None:
-    found = re2.compile(pattern).search(text)
+    # In UTF-8, RE2 also matches between the bytes of a character, which Go does not.
+    options = re2.Options()
+    options.encoding = re2.Options.Encoding.LATIN1
+    found = re2.compile(pattern.encode("latin-1"), options).search(text.encode("latin-1"))
     ours = compile_pattern(pattern)
     assert ours.find(text) == (found.span() if found else None)
     assert ours.is_in(text) is (found is not None)
