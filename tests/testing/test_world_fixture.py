@@ -71,6 +71,19 @@ def test_a_broken_promise_of_the_cluster_says_that_it_is_not_the_operators(
     assert third.startswith("  This promise is ours, not your operator's: please report it")
 
 
+@pytest.mark.parametrize(
+    ("broken", "shown"), [("time-passes", "quiescence"), ("damage-refused", "internal-error")]
+)
+def test_the_report_names_an_invariant_of_operator_tests(broken, shown, monkeypatch, tmp_path):
+    run = Run(
+        "world", 1, (Finding("world", 1, broken, "it broke", 9, 1.0),), 9, 1.0, "", Schedule()
+    )
+    monkeypatch.setattr(World, "_live", lambda *_: run)
+    with pytest.raises(WorldBroken):
+        World(QUICK, trying=OperatorSearch(reports=tmp_path)).run(nothing)
+    assert shown in (tmp_path / "report.html").read_text()
+
+
 @pytest.mark.system
 def test_what_must_hold_always_is_judged_at_every_change() -> None:
     seen: list[str] = []
