@@ -10,8 +10,8 @@ corruption and raises ``BadFrame``.
 A frame is started only after the previous one was synced, so it proves that all earlier frames are
 durable. Nothing proves this of the last frame: a marker written with it could be torn too. But a
 frame with all its sectors present, as after a sync, was not torn, and no sector of a WAL frame
-looks blank even with one bit flipped (``sectors.py``). The only ambiguous case is a whole sector of
-the last frame reverting to zeros.
+looks blank even with one bit flipped (``sectors.py``). Two cases look like a power cut although
+they are damage: a whole sector of the last frame reverts to zeros, or the log's whole end does.
 """
 
 import struct

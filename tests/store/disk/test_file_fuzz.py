@@ -13,13 +13,14 @@ from pathlib import Path
 
 import anyio
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from kube_actors.actor import Blob
 from kube_actors.raft import ConfigState, Entry, HardState, SnapshotMetadata
 from kube_actors.store import CorruptLog, DiskFailed, FileDisk, Put, Txn, decode_saved, encode_saved
 from kube_actors.store.disk import Recovered, StateSnapshot
+from kube_actors.store.disk.frames import read_frames
 from kube_actors.store.disk.records import BadRecord, unpack_records
 from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import ActivateAlarm, AlarmKind, Batch, Command, encode_batch
@@ -177,6 +178,13 @@ DAMAGES: list[Damage] = [
 ]
 
 
+def offset_of(index: int) -> int:
+    """Return where the frame of an entry begins in the newest segment."""
+    newest = template()[max(name for name in template() if name.startswith("log-"))]
+    frames = read_frames(newest, sequence=None, log_id=None, last=True)
+    return next(frame.offset for frame in frames if entry(index) in unpack_records(frame.payload))
+
+
 def check(files: dict[str, bytes]) -> str:
     """Recover the files, assert that no wrong data is returned, and return the outcome."""
     try:
@@ -189,15 +197,18 @@ def check(files: dict[str, bytes]) -> str:
         return "empty"
     assert recovered.snapshot == snapshot(30)
     entries = list(recovered.entries)
-    # One write may be torn: the last. Its commit index is part of it.
-    assert entries in ([entry(i) for i in range(31, last + 1)] for last in (LAST, LAST - 1))
     last = entries[-1].index
+    assert entries == [entry(index) for index in range(31, last + 1)]
+    # One write may be torn: the last that left a trace. Its commit index is part of it.
+    newest = files[max(name for name in files if name.startswith("log-"))]
+    assert last >= LAST - 1 or not any(newest[offset_of(last + 2) :])
     assert recovered.hard_state.commit == last - 1
     return "whole" if last == LAST else "torn"
 
 
 @pytest.mark.system
 @pytest.mark.parametrize("damage", DAMAGES)
+@example(seed=5132)  # Zeroes the last eight writes.
 @given(seed=st.integers(0, 1 << 32))
 @settings(max_examples=examples(25), deadline=None)
 def test_corrupted_directory_is_rejected_or_recovered_intact(damage: Damage, seed: int) -> None:
