@@ -65,7 +65,7 @@ from kube_actors.dns import Resolve
 from kube_actors.node.images import Image
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
-from kube_actors.store import Disk, StoreClient, disks_from_snapshot
+from kube_actors.store import Disk, MajorityClient, disks_from_snapshot
 
 if TYPE_CHECKING:
     from kube_actors.cluster.tracing import MessageStream
@@ -354,7 +354,7 @@ class Cluster(Assembly, PodStreaming, Checks):
             ActorError: No store member responds.
             CorruptLog: A member's data is damaged.
         """
-        async with StoreClient(self.actor, self._every("store")).snapshot() as parts:
+        async with MajorityClient(self.actor, self._every("store")).snapshot() as parts:
             return b"".join([bytes(part.data) async for part in parts])
 
     async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:

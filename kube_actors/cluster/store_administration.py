@@ -35,6 +35,7 @@ from kube_actors.cluster.store_status import (
 from kube_actors.store import (
     AlarmKind,
     DiskError,
+    MajorityClient,
     MemberInfo,
     NoQuorum,
     OutcomeUnknown,
@@ -69,7 +70,10 @@ class StoreAdministration:
 
     def _client(self, *masters: int) -> StoreClient:
         places = masters or self._places
-        return StoreClient(self._actor, [member_address(place) for place in places])
+        return MajorityClient(self._actor, [member_address(place) for place in places])
+
+    def _member(self, place: int) -> StoreClient:
+        return StoreClient(self._actor, [member_address(place)])
 
     async def answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Execute one store administration command, such as listing members or saving a snapshot.
@@ -145,7 +149,7 @@ class StoreAdministration:
         answering = 0
         for one in others:
             try:
-                await self._client(one).status()
+                await self._member(one).status()
             except ActorError:
                 continue
             answering += 1
@@ -162,7 +166,7 @@ class StoreAdministration:
         """Defragment one member after the other, so that a majority always answers."""
         found: dict[str, Defragmented] = {}
         for place in self._places:
-            client = self._client(place)
+            client = self._member(place)
             before = await client.status()
             after = await client.defragment()
             found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))

@@ -24,6 +24,7 @@ from kube_actors.store.disk import (
     NewerFormat,
 )
 from kube_actors.store.group import CannotRebuild
+from kube_actors.store.majority_client import MajorityClient
 from kube_actors.store.member import run_member
 from kube_actors.store.messages import (
     SESSION_WATCH,
@@ -202,6 +203,7 @@ __all__ = [
     "SortTarget",
     "Store",
     "StoreClient",
+    "MajorityClient",
     "Txn",
     "TxnDone",
     "UpdateMember",

@@ -7,8 +7,17 @@ from kube_actors import Cluster
 from kube_actors.actor import Clock, Unreachable
 from kube_actors.cluster import Timings
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.store import MemoryDisk, NoQuorum, decode_saved, disks_from_snapshot
+from kube_actors.store import (
+    AlarmKind,
+    MemoryDisk,
+    NoQuorum,
+    StoreClient,
+    decode_saved,
+    disks_from_snapshot,
+    member_address,
+)
 from tests.cluster.few_controllers import only
+from tests.store.groups import put
 
 from .test_faults import works
 
@@ -115,3 +124,33 @@ async def test_what_cannot_be_done_now_is_said_in_words() -> None:
         cluster.chaos("kill", [f"store/{(leader + 1) % 3 + 1}"])
         with pytest.raises(Unreachable, match="no actor is reachable at store/"):
             await administration.answer("defrag", {})
+
+
+@pytest.mark.parametrize("name", ["partition", "pause"])
+async def test_the_majority_is_administered_and_saved_without_the_first_member(name) -> None:
+    async with simulated() as cluster:
+        administration = StoreAdministration(cluster.actor, 3, cluster.rebuild_store)
+        cluster.chaos(name, ["store/1"])
+        await anyio.sleep(5)
+        majority = StoreClient(cluster.actor, [member_address(2)])
+        written = await majority.txn(put(b"late"))
+        assert decode_saved(await cluster.snapshot()).revision >= written.revision
+        parts = [part async for part in await administration.answer("snapshot", {})]
+        assert decode_saved(b"".join(parts)).revision >= written.revision
+        assert list(await voters(administration)) == [1, 2, 3]
+        answer = await administration.answer("update", {"member": 2, "name": "two"})
+        assert answer["members"][1]["name"] == "two"
+        cluster.chaos("kill", ["store/3"])
+        await anyio.sleep(5)
+        with pytest.raises(NoQuorum):
+            await voters(administration)
+        if name == "partition":
+            assert decode_saved(await cluster.snapshot()).keys > 10
+
+
+async def test_the_corrupt_alarm_is_disarmed_although_it_refuses_reads() -> None:
+    async with simulated() as cluster:
+        await cluster.store.activate_alarm(2, AlarmKind.CORRUPT)
+        administration = StoreAdministration(cluster.actor, 3, cluster.rebuild_store)
+        await administration.answer("disarm", {"kind": "corrupt"})
+        assert await cluster.store.alarms() == ()

@@ -18,7 +18,6 @@ import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorError
-from kube_actors.store.client import StoreClient
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import (
     Disk,
@@ -32,6 +31,7 @@ from kube_actors.store.disk import (
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.rebuild import ATTEMPT_S, RETRY_S, peers_of
 from kube_actors.store.group.replica import Replica
+from kube_actors.store.majority_client import MajorityClient
 from kube_actors.store.messages import MemberRemoved, MemberRestarted
 
 logger = logging.getLogger(__name__)
@@ -205,7 +205,7 @@ async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnatio
     last_error = ""
     while True:
         peer_addresses = dict.fromkeys((*addresses.handshake_sources, *configured_peers))
-        client = StoreClient(actor, tuple(peer_addresses), timeout_s=ATTEMPT_S)
+        client = MajorityClient(actor, tuple(peer_addresses), timeout_s=ATTEMPT_S)
         try:
             await client.member_started(config.member, incarnation.number)
         except MemberRestarted:

@@ -15,6 +15,7 @@ from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import DiskError, Identity, IdentityStore
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.replica import Replica
+from kube_actors.store.majority_client import MajorityClient
 from kube_actors.store.messages import MemberInfo, MemberNotFound
 from kube_actors.store.state import all_members
 
@@ -60,7 +61,7 @@ def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
             f"{actor.address} is a group of one: there is no other member to rebuild it from;"
             " restore a saved snapshot instead"
         )
-    return StoreClient(actor, others, timeout_s=ATTEMPT_S)
+    return MajorityClient(actor, others, timeout_s=ATTEMPT_S)
 
 
 async def _replace(actor: Actor, config: MemberConfig, old_id: int) -> int:

@@ -78,6 +78,27 @@ async def wait_until_voter(group: Group, number: int) -> None:
 
 
 @pytest.mark.anyio
+@pytest.mark.parametrize("answers", [True, False], ids=["without quorum", "silent"])
+async def test_new_member_joins_although_its_first_contact_cannot_help(answers: bool) -> None:
+    async with open_group() as group:
+        await group.client.add_member(learner=True)
+        await group.assert_equal()
+        group.isolate(1)
+        group.client = group.at(2, 3)
+        await write_until_it_works(group.client, b"a", b"1")
+        for other in ("store/2", "store/3"):
+            group.network.set_fault(other, "store/4", drop=1)
+        group.join(4)
+        await anyio.sleep(2)
+        group.network.heal()
+        for other in ("store/2", "store/3", *(() if answers else ("store/4",))):
+            group.network.set_fault("store/1", other, drop=1)
+            group.network.set_fault(other, "store/1", drop=1)
+        await eventually(lambda: group.client.promote_member(4), LearnerNotReady)
+        assert (await group.at(4).range(Range(b"a"))).count == 1
+
+
+@pytest.mark.anyio
 async def test_initial_members_can_be_replaced_one_by_one() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a", b"1"))
@@ -305,8 +326,9 @@ async def survive_changes(
                 group.join(number)
         await anyio.sleep(5)
         running = [member for member in group.numbers if not group.has_ended(member)]
-        configured = [member for member in running if (await group.status(member)).members]
-        members = await group.at(*configured).members()
+        # A removed member keeps running if all the members that it knows have left too.
+        leaders = [member for member in running if (await group.status(member)).leader == member]
+        members = await group.at(*leaders).members()
         member_ids = numbers(members)
         started = [member for member in member_ids if member in group.numbers]
         assert set(running) <= {*started, *never_joined(group, member_ids)}
@@ -333,9 +355,7 @@ async def test_changes_under_crashes_leave_one_consistent_configuration(seed: in
 
 @pytest.mark.system
 @pytest.mark.anyio
-@pytest.mark.parametrize(
-    "seed", [100, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(101, 105))]
-)
+@pytest.mark.parametrize("seed", range(100, 105))
 async def test_membership_stays_consistent_under_crashes_partitions_and_message_loss(
     seed: int,
 ) -> None:

@@ -80,6 +80,19 @@ async def test_corrupt_member_is_rebuilt_at_its_address_under_a_new_id(slot: int
 
 
 @pytest.mark.anyio
+async def test_member_is_rebuilt_although_its_first_peer_has_no_quorum() -> None:
+    async with open_group(5) as group:
+        await group.client.txn(put(b"a"))
+        group.kill(5)
+        group.left(5)
+        group.isolate(1)
+        await write_until_it_works(group.at(2), b"a", b"1")
+        rebuild(group, 5)
+        group.revive(5)
+        assert await wait_until_voter(group, 5, above=5) == 6
+
+
+@pytest.mark.anyio
 async def test_rebuild_uses_configured_addresses_when_initial_members_are_gone() -> None:
     addresses = {number: Address(f"store/{number}") for number in (3, 4, 5)}
     config = MemberConfig(member=3, members=3, addresses=addresses)
