@@ -137,7 +137,10 @@ class _Replay:
             elif isinstance(record, SnapshotMark) and record != self.mark:
                 # Every segment repeats the mark; only a new one replaces entries.
                 self.mark = record
-                self.entries = entries_after_snapshot(self.entries, record)
+                # If the log begins after this mark's entry, a later snapshot has deleted that
+                # entry's segment. Its absence is then no conflict, and the later mark decides.
+                if self.entries and self.entries[0].index <= record.index:
+                    self.entries = entries_after_snapshot(self.entries, record)
             elif isinstance(record, Boot):
                 self.boots = record.count
             elif isinstance(record, Continued):

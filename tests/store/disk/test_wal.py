@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import closing
 from functools import cache
 from pathlib import Path
+from random import Random
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -18,6 +19,7 @@ from kube_actors.store import CorruptLog, DiskFailed, DiskInUse, Put, Txn
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.disk.frames import frame_size
 from kube_actors.store.disk.records import SnapshotMark
+from kube_actors.store.disk.recovery import read_log
 from kube_actors.store.disk.snapshot_files import (
     read_newest_snapshot,
     snapshot_path,
@@ -395,3 +397,25 @@ def test_failure_to_delete_a_segment_is_a_disk_failure(tmp_path, monkeypatch):
         with pytest.raises(DiskFailed, match="Input/output error"):
             log.mark_snapshot(SnapshotMark(60, 1))
     assert read_back(tmp_path)[-1].index == 100
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_every_entry_after_the_last_snapshot_is_recovered(tmp_path: Path, seed: int) -> None:
+    """Snapshots lag behind the log, so a segment outlives the entries of its older marks."""
+    rng = Random(seed)
+    covered, term, expected = 0, 1, []
+    with closing(WriteAheadLog(tmp_path, 4096)) as log:
+        log.recover()
+        log.begin(None)
+        for _ in range(60):
+            choice = rng.random()
+            if choice < 0.65 or not expected:
+                expected.append(entry(covered + len(expected) + 1, term, size=1200))
+                log.append(None, expected[-1:])
+            elif choice < 0.95:
+                covered += 1
+                log.mark_snapshot(SnapshotMark(covered, expected.pop(0).term))
+            else:  # A new leader's snapshot conflicts with the log.
+                covered, term, expected = covered + rng.randint(1, 3), term + 1, []
+                log.mark_snapshot(SnapshotMark(covered, term))
+            assert [each for each in read_log(tmp_path).entries if each.index > covered] == expected
