@@ -20,6 +20,7 @@ from kube_actors.controllers.loop import (
     Key,
     Question,
     Record,
+    Remember,
     RequeueAfter,
     Round,
     Survey,
@@ -87,6 +88,12 @@ def quota_record(obj: Object) -> QuotaRecord:
 
 def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
     """Recalculate the quota's usage and write the status if it changed."""
+    version = state.quota["metadata"]["resourceVersion"]
+    if state.questions and not round_.answers:
+        return (Remember(version), *state.questions.values())
+    if round_.answers and round_.memory != version:
+        # The cache has moved on during the count, which may lack an object that is charged.
+        return (RequeueAfter(0),)
     found = dict(zip(state.questions, round_.need(*state.questions.values()), strict=True))
     # A resource that cannot be listed keeps its last usage, and the others are still counted.
     failed = {name for name, answer in found.items() if isinstance(answer, StatusError)}

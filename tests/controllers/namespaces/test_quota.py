@@ -61,6 +61,28 @@ async def test_what_is_made_is_charged_at_once_and_what_goes_is_free_soon() -> N
         await p.until(lambda: counts_to(p, "5"))
 
 
+async def test_a_charge_during_a_recount_is_not_overwritten(monkeypatch) -> None:
+    async with plane() as p:
+        p.start_controllers(only=("resourcequota",))
+        await p.client.create(config_map("old"))
+        await p.client.create(quota(hard={"count/configmaps": "3"}))
+        await used(p, {"count/configmaps": "1"})
+        list_objects = Client.list
+
+        async def overtaken(self, *arguments, **options):
+            monkeypatch.undo()
+            found = await list_objects(self, *arguments, **options)
+            await p.client.create(config_map("new"))
+            await anyio.sleep(0.1)
+            return found
+
+        monkeypatch.setattr(Client, "list", overtaken)
+        await p.client.delete("configmaps", "old", "default")
+        await anyio.sleep(2)
+        found = await p.client.get("resourcequotas", "q", "default")
+        assert found["status"]["used"] == {"count/configmaps": "1"}
+
+
 async def counts_to(p: Plane, pods: str) -> bool:
     found = await p.client.get("resourcequotas", "q", "default")
     return bool(found["status"]["hard"]["pods"] == pods)
