@@ -104,6 +104,7 @@ class Round:
 
     ``gone`` counts the objects mapped to this key, such as a ReplicaSet's pods, that were deleted
     or left their owner. New pod names depend on it, so that a name is not reused at once.
+    ``unconfirmed`` are the pods whose creation failed with an unknown outcome.
     """
 
     now_s: float
@@ -112,6 +113,7 @@ class Round:
     answers: Mapping[Question, Any] = field(factory=dict)
     gone: int = 0
     memory: Any = None
+    unconfirmed: tuple[Object, ...] = ()
 
     def failures(self, *verbs: str, kind: str = "") -> list[Failure]:
         """Return the API calls that failed in this key's previous reconcile.

@@ -65,6 +65,8 @@ class Outcome:
     """The result of making the API calls (effects) that one reconcile returned.
 
     ``stale`` is true if a failure showed that the reconcile may have acted on outdated state.
+    ``unconfirmed`` maps a new pod's name to the pod if it may have been created despite an error,
+    and to None if the name is now known to be in use.
     """
 
     failures: list[Failure] = Factory(list)
@@ -72,6 +74,7 @@ class Outcome:
     written: list[Written] = Factory(list)
     answers: dict[Question, Any] = Factory(dict)
     requeue_after_s: float | None = None
+    unconfirmed: dict[str, Object | None] = Factory(dict)
 
     @property
     def failure(self) -> Failure | None:
@@ -194,9 +197,14 @@ class Executor:
     async def _single(self, effect: Write, outcome: Outcome) -> None:
         verb, kind, name = _described(effect)
         announce = getattr(effect, "announce", None)
+        pod = effect.object if isinstance(effect, Create) and kind == "Pod" else None
         try:
             written = await self._write(effect)
         except _FAILURES as error:
+            if pod and _reason(error) == "AlreadyExists":
+                outcome.unconfirmed[name] = None
+            elif pod and not (isinstance(error, StatusError) and error.code < 500):
+                outcome.unconfirmed[name] = pod
             if _is_settled(effect, error):
                 return
             if announce is not None and announce.failed_reason and _reason(error) not in _RACES:
@@ -205,6 +213,8 @@ class Executor:
                 self._record(announce.regarding, "Warning", announce.failed_reason, text)
             self._failed(outcome, verb, kind, name, error)
             return
+        if pod:
+            outcome.unconfirmed[name] = None
         if written is not None:
             outcome.written.append(written)
         elif isinstance(effect, Create):

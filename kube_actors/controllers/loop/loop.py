@@ -14,7 +14,7 @@ from attrs import evolve
 
 from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.actor.loop import TimeSlice
-from kube_actors.api import Kind
+from kube_actors.api import Kind, Object
 from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
 from kube_actors.controllers.config import (
     ACCOUNT_GROUPS,
@@ -66,6 +66,7 @@ class Loop:
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
+        self._unconfirmed: dict[Key, dict[str, Object]] = {}
         self._slice = TimeSlice()
         self.needed = anyio.Event()
 
@@ -84,6 +85,8 @@ class Loop:
         owner = getattr(old, "owner_uid", "")
         gone = new is None or (owner and owner != new.owner_uid)
         for key in watch.keys(self._view, old, new):
+            if key in self._unconfirmed:
+                self._unconfirmed[key].pop(record.name, None)
             if gone:
                 self._gone[key] = self._gone.get(key, 0) + 1
             self.enqueue(key)
@@ -120,6 +123,7 @@ class Loop:
             self._failures.pop(key, None)
             self._gone.pop(key, None)
             self._memory.pop(key, None)
+            self._unconfirmed.pop(key, None)
             self._fences.forget(key)
             self._queue.forget(key)
             return
@@ -143,6 +147,7 @@ class Loop:
                 dict(total.answers),
                 self._gone.get(key, 0),
                 self._memory.get(key),
+                tuple(self._unconfirmed.get(key, {}).values()),
             )
             with self._slice:
                 effects = self._controller.decide(state, round_)
@@ -165,6 +170,9 @@ class Loop:
     def _note(self, key: Key, outcome: Outcome, total: Outcome) -> None:
         known = [write for write in outcome.written if self._view.watches(write.kind)]
         self._fences.lay(key, known, self._clock.now())
+        pods = self._unconfirmed.pop(key, {}) | outcome.unconfirmed
+        if unconfirmed := {name: pod for name, pod in pods.items() if pod}:
+            self._unconfirmed[key] = unconfirmed
         total.written += known
         total.answers |= outcome.answers
         total.failures = outcome.failures

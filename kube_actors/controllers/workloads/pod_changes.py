@@ -4,7 +4,7 @@ Reasons and messages are Kubernetes' (RealPodControl in pkg/controller/controlle
 use slow start, so an exceeded quota or a bad template fails one request, not hundreds.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
@@ -30,6 +30,28 @@ def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
     attempt = round_.failure.attempts if round_.failure and taken else 0
     seen = "\n".join(sorted(pod.uid for pod in owned))
     return safe_suffix(f"{owner_uid}\n{attempt}\n{round_.gone}\n{seen}", 20)
+
+
+def as_retries(pods: Sequence[Object], owned: Iterable[Record], round_: Round) -> Sequence[Object]:
+    """Give new pods the names of equal ones whose creation has an unknown outcome.
+
+    The seed alone does not do that: it changes once the cache shows another pod of the same batch.
+    """
+    if not round_.unconfirmed:
+        return pods
+    cached = {pod.name for pod in owned}
+    retries, others = [], list(pods)
+    for earlier in round_.unconfirmed:
+        name = earlier["metadata"]["name"]
+        equal = (pod for pod in others if _renamed(pod, name) == earlier)
+        if name not in cached and (pod := earlier if earlier in others else next(equal, None)):
+            others.remove(pod)
+            retries.append(earlier)
+    return [*retries, *others]
+
+
+def _renamed(pod: Object, name: str) -> Object:
+    return {**pod, "metadata": {**pod["metadata"], "name": name}}
 
 
 def create_pods(owner: Reference, pods: Iterable[Object]) -> tuple[Together, ...]:

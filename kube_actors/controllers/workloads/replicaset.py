@@ -47,7 +47,12 @@ from kube_actors.controllers.objects import (
     status_patch,
     workload_selector,
 )
-from kube_actors.controllers.workloads.pod_changes import create_pods, delete_pods, name_seed
+from kube_actors.controllers.workloads.pod_changes import (
+    as_retries,
+    create_pods,
+    delete_pods,
+    name_seed,
+)
 from kube_actors.controllers.workloads.pod_ranking import choose_for_deletion
 
 BURST_REPLICAS = 500
@@ -206,7 +211,8 @@ def _replica_effects(
     missing = replicaset.replicas - len(active)
     if missing > 0:
         names = pod_names(replicaset, state.owned, min(missing, BURST_REPLICAS), round_)
-        return create_pods(replicaset.reference, _pods(replicaset, names))
+        pods = as_retries(_pods(replicaset, names), state.owned, round_)
+        return create_pods(replicaset.reference, pods)
     if missing < 0:
         count = min(-missing, BURST_REPLICAS)
         doomed = choose_for_deletion(active, state.related_on_node, count, round_.now_s)

@@ -3,9 +3,11 @@
 import anyio
 import pytest
 
+from kube_actors.actor import ActorCrashed
+from kube_actors.client import Client
 from kube_actors.controllers.loop import DeleteAll, Survey
 from kube_actors.controllers.loop.execution import Executor
-from tests.controllers.objects import condition, config_map, deployment, owned_by, template
+from tests.controllers.objects import condition, config_map, deployment, node, owned_by, template
 from tests.controllers.plane import Kubelet, plane
 
 pytestmark = pytest.mark.anyio
@@ -293,6 +295,34 @@ async def test_an_apiserver_that_dies_in_the_middle_makes_no_doubles():
         listed = await p.client.list("events", "default")
         deleted = [one for one in listed["items"] if one["reason"] == "SuccessfulDelete"]
         assert deleted == []
+
+
+@pytest.mark.parametrize("kind", ["ReplicaSet", "DaemonSet", "Job"])
+async def test_an_unanswered_create_keeps_its_name_after_the_cache_changed(kind, monkeypatch):
+    create, names = Client.create, []
+
+    async def second_is_unanswered(self, obj, **options):
+        if obj["kind"] == "Pod":
+            names.append(obj["metadata"]["name"])
+            if len(names) == 2:
+                raise ActorCrashed("apiserver/1")
+        return await create(self, obj, **options)
+
+    monkeypatch.setattr(Client, "create", second_is_unanswered)
+    workload = {**deployment(replicas=2), "kind": kind}
+    if kind == "Job":
+        spec = {**template("web", "v1")["spec"], "restartPolicy": "Never"}
+        workload.update(apiVersion="batch/v1", spec={"parallelism": 2, "template": {"spec": spec}})
+    async with plane() as p:
+        p.start_controllers(only=("serviceaccount", kind.lower()))
+        await default_account(p)
+        for name in ("a", "b"):
+            await p.client.create(node(name))
+            await p.client.patch("nodes", name, {"spec": {"taints": None}})
+        await p.client.create(workload)
+        await anyio.sleep(2)
+        assert len(await pods(p)) == 2
+        assert names[2:] == [names[1]]
 
 
 async def test_an_owner_of_any_kind_takes_its_dependents_along():

@@ -57,7 +57,12 @@ from kube_actors.controllers.workloads.daemonset.nodes import (
     eligible_nodes,
     tolerations,
 )
-from kube_actors.controllers.workloads.pod_changes import create_pods, delete_pods, name_seed
+from kube_actors.controllers.workloads.pod_changes import (
+    as_retries,
+    create_pods,
+    delete_pods,
+    name_seed,
+)
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
@@ -98,7 +103,7 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
         *independent(
             written,
             delete_pods(owner, found.doomed),
-            create_pods(owner, pods),
+            create_pods(owner, as_retries(pods, state.pods, round_)),
             _forget(state, owner),
         ),
         *(() if found.wait_s is None else (RequeueAfter(found.wait_s),)),

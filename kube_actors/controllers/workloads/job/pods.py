@@ -24,7 +24,7 @@ from kube_actors.controllers.workloads.job.records import (
     JobPod,
     JobState,
 )
-from kube_actors.controllers.workloads.pod_changes import create_pods, name_seed
+from kube_actors.controllers.workloads.pod_changes import as_retries, create_pods, name_seed
 
 MOVED_MAX = 500
 NAME_MAX = 63
@@ -129,7 +129,7 @@ def _create(
         finalizers = pod["metadata"].get("finalizers") or []
         pod["metadata"]["finalizers"] = [*finalizers, TRACKING]
         pods.append(pod)
-    return create_pods(owner, pods)
+    return create_pods(owner, as_retries(pods, state.pods, round_))
 
 
 def _tries(state: JobState, now: Count, index: int | None) -> dict[str, str]:
