@@ -76,6 +76,8 @@ class Leases:
         """Record remaining TTLs, skipping leases that are gone. Raises InvalidRequest."""
         if not request.leases or len(request.leases) != len(request.remaining_s):
             raise InvalidRequest("a lease checkpoint is malformed: its parts do not match")
+        if min(request.remaining_s) < 0:
+            raise InvalidRequest("a lease checkpoint is malformed: a remaining time is negative")
         for lease, remaining_s in zip(request.leases, request.remaining_s, strict=True):
             if lease in self._leases:
                 self._leases[lease].remaining_s = remaining_s

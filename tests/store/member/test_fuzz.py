@@ -215,3 +215,11 @@ ALWAYS = Compare(b"a", CompareTarget.VERSION, CompareResult.EQUAL, 1)
 )
 async def test_extreme_integers_and_nesting_do_not_crash_a_member(request_: Any) -> None:
     await assert_group_survives([request_])
+
+
+def test_negative_lease_checkpoint_leaves_a_state_that_can_be_saved() -> None:
+    state = State()
+    state.apply(Command(1, 1, 1, 1, LeaseGrant(100, 7)))
+    state.apply(Command(1, 1, 2, 1, LeaseCheckpoint((7,), (-1,))))
+    (lease,) = decode_state(b"".join(encode_state(state.freeze()))).leases
+    assert (lease.ttl_s, lease.remaining_s) == (100, 0)
