@@ -15,4 +15,4 @@ def assert_seeds_pass(scenario: str, seeds: range) -> None:
     """Run seeds until one has a finding, and fail with the command that replays it."""
     for seed in seeds:
         findings = find_scenario(scenario).run(seed).findings
-        assert findings == (), f"kube-actors sim replay {seed} --scenario {scenario}"
+        assert not findings, f"{findings[0]}\nkube-actors sim replay {seed} --scenario {scenario}"

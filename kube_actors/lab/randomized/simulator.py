@@ -270,7 +270,7 @@ class Simulation(Runner):
         operations = self._clients.operations
         sent_before = len(operations)
         while len(operations) < self._requests_max and self.end_s < began_s + 10 * recovery_s:
-            sources = [self.leader()] if self.leader() else self.running()
+            sources = self._sources_of_commits()
             previous, lagging = lagging, {}
             for node, highest in previous.items():
                 index = self.hosts[node].status.committed
@@ -294,6 +294,15 @@ class Simulation(Runner):
                 return Violation("catch-up", text, self.end_s, self.steps, f"node/{node}")
             self.advance(self.end_s + max(recovery_s / 400, (self.end_s - began_s) / 10))
         return None
+
+    def _sources_of_commits(self) -> Sequence[int]:
+        """Return the current leader, or all running nodes if there is none.
+
+        Paxos ballots of one round have the same term; the preempted leader is the one behind.
+        """
+        statuses = {node: self.hosts[node].status for node in self.running()}
+        leaders = [(s.term, s.committed, n) for n, s in statuses.items() if s.role == "leader"]
+        return [max(leaders)[-1]] if leaders else self.running()
 
     def _violated(self, invariant: str, text: str, host: Host) -> InvariantViolation:
         faults = tuple(str(active.fault) for active in self.active)

@@ -193,6 +193,11 @@ def test_scenarios_and_invariants_have_descriptions() -> None:
     assert all(sentence.endswith(".") for sentence in INVARIANTS.values())
 
 
+@pytest.mark.system
+def test_an_apiserver_that_waits_for_its_restart_need_not_serve_reads() -> None:
+    assert shared_run("cluster-readonly", 369858052).findings == ()
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(

@@ -55,7 +55,13 @@ class ClusterInjector(ScheduleInjector):
         return tuple(number for number, disk in self._disks.items() if not disk.is_intact)
 
     def is_untouched(self, master: int) -> bool:
-        """Return True if no active fault affects the master, so that it must serve requests."""
+        """Return True if no active fault affects the master, so that it must serve requests.
+
+        A crash is active for an instant, but its victim stays down for the supervisor's backoff.
+        """
+        running = self._cluster.system.ports
+        if any(f"{part}/{master}" not in running for part in ("apiserver", "store")):
+            return False
         names = (name for active in self.active for name in (*active.targets, *active.peers))
         return master not in self.damaged and f"master/{master}" not in map(machine_of, names)
 
