@@ -95,6 +95,7 @@ class _Replay:
         self.offset = 0
         self.segments: list[Segment] = []
         self.boots = 0
+        self.lacks_mark_entry = False
         self.continued = 0
         self.hard_state = HardState()
         self.mark = SnapshotMark(0, 0)
@@ -139,7 +140,8 @@ class _Replay:
                 self.mark = record
                 # If the log begins after this mark's entry, a later snapshot has deleted that
                 # entry's segment. Its absence is then no conflict, and the later mark decides.
-                if self.entries and self.entries[0].index <= record.index:
+                self.lacks_mark_entry = bool(self.entries) and self.entries[0].index > record.index
+                if not self.lacks_mark_entry:
                     self.entries = entries_after_snapshot(self.entries, record)
             elif isinstance(record, Boot):
                 self.boots = record.count
@@ -172,7 +174,7 @@ class _Replay:
         """Return the replay's result. Raises CorruptLog for a gap between snapshot and entries."""
         assert self.log_id is not None
         assert self.sequence is not None
-        if self.entries and self.entries[0].index > self.mark.index + 1:
+        if self.lacks_mark_entry or (self.entries and self.entries[0].index > self.mark.index + 1):
             raise CorruptLog(
                 str(self.segments[0].path),
                 0,

@@ -419,3 +419,17 @@ def test_every_entry_after_the_last_snapshot_is_recovered(tmp_path: Path, seed: 
                 covered, term, expected = covered + rng.randint(1, 3), term + 1, []
                 log.mark_snapshot(SnapshotMark(covered, term))
             assert [each for each in read_log(tmp_path).entries if each.index > covered] == expected
+
+
+def test_loss_of_the_segment_with_the_last_snapshots_entry_is_detected(tmp_path: Path) -> None:
+    """Without that entry, nothing tells whether the later ones conflict with the snapshot."""
+    with closing(WriteAheadLog(tmp_path, SEGMENT)) as log:
+        log.recover()
+        log.begin(None)
+        for index in (1, 2):
+            log.append(None, [entry(index, size=5000)])
+        log.mark_snapshot(SnapshotMark(1, 1))
+    first, _ = segments(tmp_path)
+    first.unlink()
+    with pytest.raises(CorruptLog, match="begins with entry 2"):
+        read_back(tmp_path)
