@@ -37,5 +37,6 @@ def test_a_benchmark_reports_its_figures(name: str, tmp_path: Path) -> None:
         assert record["workload"]
         for figure in record["figures"]:
             # Memory is a difference of two readings, which at this size can be below zero.
-            assert figure["value"] >= 0 or "memory" in figure["what"]
+            is_memory = "memory" in figure["what"] or figure["unit"].startswith(("MB", "kB"))
+            assert figure["value"] >= 0 or is_memory
             assert figure["unit"]
