@@ -3,9 +3,10 @@
 Each entry point for data (a file, a request, a response) has one ``StrictConverter``. Decoding is
 strict: an unknown field, a missing field or a value of the wrong type is rejected with a one-line
 message that names the path as the user wrote it; nothing is coerced. Messages between actors are
-encoded by ``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Files kept on disk
-are readable only by their owner (``private_files``). Every file that users write is read here
-(``user_files``, ``documents``), and an error in one names the file and the line.
+encoded by ``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Every file that
+users write is read here (``user_files``, ``documents``), and an error in one names the file and the
+line. Every file that users get is written here (``output_files``): atomically, never over another
+program's, and readable only by its owner if it holds a secret.
 """
 
 from typing import TYPE_CHECKING
@@ -22,11 +23,23 @@ from kube_actors.serialization.documents import (
 )
 from kube_actors.serialization.errors import Malformed, shown
 from kube_actors.serialization.json_values import parse_json
+from kube_actors.serialization.output_files import (
+    ANY_FILE,
+    EMPTY_FILE,
+    FileKind,
+    OutputError,
+    check_output,
+    expand_home,
+    is_stream,
+    open_output,
+    output_directory,
+    write_output,
+    write_private,
+)
 from kube_actors.serialization.private_files import (
     make_private_directory,
     private_opener,
     remove_tree,
-    write_private,
 )
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
@@ -81,6 +94,16 @@ __all__ = [
     "shown",
     "trusting",
     "unit_of",
+    "ANY_FILE",
+    "EMPTY_FILE",
+    "FileKind",
+    "OutputError",
+    "check_output",
+    "expand_home",
+    "is_stream",
+    "open_output",
+    "output_directory",
+    "write_output",
     "write_private",
 ]
 

@@ -13,7 +13,7 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.host import open_file, sync_file
+from kube_actors.host import open_file
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
@@ -36,28 +36,6 @@ def make_private_directory(path: Path) -> None:
             raise NotADirectoryError(errno.ENOTDIR, text, str(path)) from None
 
 
-def write_private(path: Path, data: bytes) -> None:
-    """Atomically replace ``path`` with a file that only its owner can read. Raises OSError.
-
-    The data is written to a new temporary file, which is fsynced and renamed. No existing file is
-    reused: the old file may have any permissions, and a temporary file left by an interrupted write
-    may have any owner.
-    """
-    temporary = path.with_name(f"{path.name}.new")
-    temporary.unlink(missing_ok=True)
-    try:
-        descriptor = private_opener(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
-        with os.fdopen(descriptor, "wb") as file:
-            file.write(data)
-            file.flush()
-            sync_file(file.fileno())
-        temporary.replace(path)
-    except OSError:
-        with suppress(OSError):
-            temporary.unlink(missing_ok=True)
-        raise
-
-
 def private_opener(path: "str | os.PathLike[str]", flags: int) -> int:
     """Open a file, with owner-only permissions if this creates it: an ``opener`` for ``open``."""
     return open_file(path, flags, FILE_MODE)
@@ -69,7 +47,7 @@ def remove_tree(path: str | Path) -> None:
     Mount points inside it belong to someone else: they and their parent directories stay.
     """
     with suppress(OSError):
-        mounted = _mount_points()
+        mounted = mount_points()
         todo = [os.path.realpath(path)] * stat.S_ISDIR(os.lstat(path).st_mode)
         while todo:
             if (place := todo.pop()) in mounted:
@@ -83,7 +61,7 @@ def remove_tree(path: str | Path) -> None:
                     os.unlink(place)
 
 
-def _mount_points() -> set[str]:
+def mount_points() -> set[str]:
     """Return all mount points. Only this list reveals a bind mount within one file system."""
     try:
         lines = Path("/proc/self/mounts").read_bytes().split(b"\n")[:-1]
