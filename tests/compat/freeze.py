@@ -83,6 +83,26 @@ http:
 exec:
 - {command: "psql *", pod: "*-0", container: db, stdout: "f", stderr: "not ready", exitCode: 2}
 """
+REQUESTS_FILE = """
+write:
+  url: http://web.shop:8080/orders
+  method: PUT
+  headers: {X-Order: $VALUE}
+  body: {id: $VALUE}
+  status: [303]
+read: {url: http://web/orders/$VALUE, occurrences: 2}
+settle: 1m
+watch: 5s
+"""
+RECORDED_CLIENT = """
+set -e
+echo '{"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "shop"}}' |
+  kubectl create -f -
+until kubectl get secret shop-login; do sleep 1; done
+kubectl delete database main
+kubectl patch database shop --type merge -p '{"spec": {"size": 3}}'
+kubectl patch database shop --type merge --subresource status -p '{"status": {"phase": "Old"}}'
+"""
 
 
 def cli(out, *args):
@@ -136,6 +156,15 @@ async def fill_lab(out):
             await board.write(lab_samples.Board.post, None)
     for protocol in lab_samples.PROTOCOLS:
         await lab_samples.request_once(out, protocol, "write", 7)
+    for protocol in lab_samples.STORE_PROTOCOLS:
+        async with lab_samples.cluster_on(out, protocol) as cluster:
+            for name in ("kept", "deleted"):
+                await cluster.client.apply(
+                    {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+                )
+            kept = await cluster.client.patch("configmaps", "kept", {"data": {"a": "b"}})
+            await cluster.client.delete("configmaps", "deleted")
+        (out / f"cluster-{protocol}.json").write_text(json.dumps(kept))
 
 
 def write_files(out):
@@ -148,6 +177,7 @@ def write_files(out):
     (out / "catalogue.schedule").write_text(schedule.to_text())
     (out / "cluster.yaml").write_text(CLUSTER_FILE)
     (out / "experiment.yaml").write_text(EXPERIMENT_FILE)
+    (out / "requests.yaml").write_text(REQUESTS_FILE)
 
 
 def write_operator_files(out):
@@ -165,6 +195,7 @@ def write_operator_files(out):
     ):
         subprocess.run([*test, *flags.split()], cwd=out, check=False)
     (out / "command.txt").write_text(cli(out, "test", "--dry-run"))
+    cli(out, "test", "--seed", "0", "--record", RECORDED_CLIENT)
     shutil.rmtree(out / "__pycache__", ignore_errors=True)
 
 

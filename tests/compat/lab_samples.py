@@ -5,11 +5,13 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 import anyio
 from kube_actors.lab.real import Replicated, connect, serve
 
+from kube_actors import Cluster
 from kube_actors.actor import ActorError
 from kube_actors.lab import load_protocol
 from tests.ports import free_ports
 
 PROTOCOLS = ("raft", "multi-paxos", "abd")
+STORE_PROTOCOLS = ("raft", "multi-paxos", "epaxos")
 ENTRIES = [(number, f"entry {number}", b"\xff", {"tags": {number}}) for number in range(25)]
 
 
@@ -40,6 +42,10 @@ class Board:
 def board(directory, factory=Board):
     options = {"peers": _peers()[:1], "snapshot_entries": 10, "version": 2}
     return Replicated(factory, node=1, data_dir=directory / "board", **options)
+
+
+def cluster_on(directory, protocol):
+    return Cluster(3, 0, listen=None, protocol=protocol, data_dir=directory / f"cluster-{protocol}")
 
 
 def _peers():

@@ -1,5 +1,6 @@
 """The lab's directories and traces, and the files that users write, open as a release left them."""
 
+import json
 import shutil
 
 import pytest
@@ -7,6 +8,7 @@ import yaml
 from click.testing import CliRunner
 
 from kube_actors import Cluster, Timings
+from kube_actors.chaos.requests_file import read_requests
 from kube_actors.cli import main
 from kube_actors.faults import Schedule
 from kube_actors.lab import LabError, compare
@@ -63,6 +65,20 @@ async def test_served_nodes_remember_their_write(stored, protocol):
 
 
 @pytest.mark.system
+@pytest.mark.anyio
+@pytest.mark.parametrize("protocol", lab_samples.STORE_PROTOCOLS)
+@pytest.mark.parametrize("stored", since("5ce229a0"), indirect=True)
+async def test_a_cluster_on_a_protocol_keeps_its_objects_and_takes_more(stored, protocol):
+    kept = json.loads((stored / f"cluster-{protocol}.json").read_text())
+    async with lab_samples.cluster_on(stored, protocol) as cluster:
+        items = (await cluster.client.list("configmaps", "default"))["items"]
+        assert "deleted" not in [each["metadata"]["name"] for each in items]
+        assert await cluster.client.get("configmaps", "kept") == kept
+        assert (await cluster.client.update(kept | {"data": {"a": "c"}}))["data"] == {"a": "c"}
+    assert not cluster.store_violations
+
+
+@pytest.mark.system
 def test_a_trace_replays_to_its_violation(stored):
     (trace,) = stored.glob("finding/*.trace.json")
     result = CliRunner().invoke(main, ["lab", "step", "--trace", str(trace), "--print"])
@@ -99,3 +115,14 @@ def test_a_cluster_file_keeps_its_meaning(texts):
 def test_an_experiment_file_runs_its_sweep(texts):
     rows = compare(texts / "experiment.yaml").rows
     assert [row.metrics["messages_per_op"].value > 0 for row in rows] == [True] * 4
+
+
+@pytest.mark.parametrize("texts", since("5ce229a0"), indirect=True)
+def test_a_requests_file_keeps_its_meaning(texts):
+    requests = read_requests(texts / "requests.yaml")
+    write, read = requests.write, requests.read
+    assert (write.method, str(write.target)) == ("PUT", "shop/web:8080/orders")
+    assert (write.headers["x-order"], json.loads(write.body)) == ("$VALUE", {"id": "$VALUE"})
+    assert (read.method, str(read.target)) == ("GET", "default/web:80/orders/$VALUE")
+    assert (list(requests.acknowledgements), requests.occurrences) == ([303], 2)
+    assert (requests.settle_s, requests.watch_s) == (60, 5)

@@ -1,4 +1,4 @@
-"""Operator-test, stand-in and accepted-findings files keep the meaning that a release gave them."""
+"""The files of operator tests keep the meaning that a release gave them."""
 
 import shlex
 
@@ -7,6 +7,7 @@ import yaml
 from click.testing import CliRunner
 
 from kube_actors.cli import main
+from kube_actors.operators import OperatorTest, Program, run_once
 from kube_actors.operators.stand_ins import read_script
 from kube_actors.operators.stand_ins.script import CONVERTER
 from tests.compat.conftest import since, unpack
@@ -42,3 +43,15 @@ def test_an_accepted_finding_keeps_its_id(stored):
     assert result.exit_code == 0, result.output
     assert line.split()[0] in result.output
     assert "not seen in these runs" not in result.output
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("stored", since("5ce229a0"), indirect=True)
+def test_a_recorded_scenario_takes_every_step(stored):
+    steps = [stored / "kube-actors-scenario.yaml"]
+    test = OperatorTest(Program("logged_secret.py"), setup=stored / "setup.yaml", steps=steps)
+    verbs = [step.text.split()[0] for step in test.steps]
+    assert verbs[-5:] == ["apply", "wait", "delete", "patch", "patch"]
+    record = run_once(test, 0)
+    (shop,) = (obj for key, obj in record.end.items() if key.resource == "databases")
+    assert (shop["spec"], shop["status"], record.violations) == ({"size": 3}, {"phase": "Old"}, {})
