@@ -181,6 +181,32 @@ def slices_by_service(objects: Objects) -> Objects:
     return grouped
 
 
+def standby_services(objects: Objects) -> dict[str, str]:
+    """Map each Service that selects only workloads which should have no pod to one of those.
+
+    They have ``replicas: 0``, or are Jobs that are suspended, complete or not yet due. A DaemonSet
+    without pods is not among them: its node selector may be as wrong as a Service's.
+    """
+    workloads = {}
+    for obj in _workloads(objects):
+        workload = Workload(obj)
+        workloads[workload.name] = _as_pod(workload), obj["spec"].get("replicas") == 0
+    for obj in (*objects.get("jobs", ()), *objects.get("cronjobs", ())):
+        if obj["apiVersion"] == "batch/v1":
+            template = obj["spec"].get("jobTemplate", obj)["spec"]["template"]
+            pod = {"metadata": obj["metadata"] | {"labels": _labels({"metadata": {}} | template)}}
+            is_over = obj["spec"].get("suspend") or obj.get("status", {}).get("completionTime")
+            workloads[name_of(obj)] = pod, obj["kind"] == "CronJob" or bool(is_over)
+    standby = {}
+    for service in (each for each in objects.get("services", ()) if each["spec"].get("selector")):
+        is_idle = {
+            name: idle for name, (pod, idle) in workloads.items() if _selects(service, [pod])
+        }
+        if is_idle and all(is_idle.values()):
+            standby[name_of(service)] = min(is_idle)
+    return standby
+
+
 def _labels(obj: Object) -> Mapping[str, str]:
     return obj["metadata"].get("labels") or {}
 

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 import anyio
 
-from kube_actors.chaos.application import Application, Objects, slices_by_service
+from kube_actors.chaos.application import Application, Objects, slices_by_service, standby_services
 from kube_actors.chaos.dialer import SCRIPTED, Dialer
 from kube_actors.chaos.load import Load, Silence
 from kube_actors.chaos.plan import Plan, Probe
@@ -27,7 +27,7 @@ class Subjects(NamedTuple):
 
 
 def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
-    """Choose each Service but those that lead out of the cluster.
+    """Choose each Service but those that lead out of the cluster, or are meant to have no pod.
 
     Raises:
         ValueError: An excluded Service does not exist, or has a probe or the writes.
@@ -44,6 +44,7 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
             raise ValueError(f"--exclude {text}: --probe or --requests names the same Service")
         excluded.update(app.services.get(name, ()))
     services: list[Subject] = [(probe.service_name, probe) for probe in plan.probes]
+    standby = standby_services(objects)
     slices = slices_by_service(objects)
     with_endpoints = {name for name in slices if any(s.get("endpoints") for s in slices[name])}
     for name, spec in sorted(app.specs.items()):
@@ -52,6 +53,9 @@ def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
             continue
         if name not in app.services and (spec["type"] == "ExternalName" or name in with_endpoints):
             warnings.append(f"{name} gets no load: it leads to none of the application's pods")
+        elif name in standby and name not in with_endpoints and name != written:
+            warnings.append(f"{name} gets no load: {standby[name]} is meant to have no pod")
+            excluded.add(name)
         else:
             services.append((name, None))
     for probe in plan.probes:

@@ -5,6 +5,7 @@ from attrs import evolve
 
 from benchmarks.simulation.verdicts import judge
 from kube_actors import chaos, faults
+from kube_actors.chaos.application import standby_services
 from kube_actors.chaos.checks import exceeded_limits
 from kube_actors.chaos.machine_trouble import spoiling_stall, unstartable
 from kube_actors.chaos.traffic import WAITED, Failure, Traffic
@@ -21,6 +22,7 @@ def test_a_slow_start_is_awaited_and_followed_and_a_service_without_pods_fails_a
         *app("web", 2, container=SLEEP, annotations={f"{PREFIX}ready-s": "40s"}),
         app("typo")[1],
         app("spare")[1],
+        *app("green", 0),
         app("db")[1] | {"spec": outside},
     ]
     fault, limits = faults.RolloutRestart("deployment/default/web"), chaos.Limits(outage_s=50)
@@ -28,7 +30,41 @@ def test_a_slow_start_is_awaited_and_followed_and_a_service_without_pods_fails_a
     assert result.traffic[WEB].outage_s == pytest.approx(40, abs=1.5)
     assert list(result.unmeasured) == [result.violation.object] == ["service/default/typo"]
     assert "not measured: before any fault, requests found no ready pod" in result.violation.text
-    assert [text.split()[0] for text in result.warnings] == ["service/default/db"]
+    assert [text.split()[0] for text in result.warnings] == [
+        "service/default/db",
+        "service/default/green",
+    ]
+
+
+def workload(kind, label="web", namespace="default", status=None, **spec):
+    template = {"template": {"metadata": {"labels": {"app": label}}}}
+    return {
+        "apiVersion": "batch/v1" if "Job" in kind else "apps/v1",
+        "kind": kind,
+        "metadata": {"name": "w", "namespace": namespace},
+        "spec": spec | ({"jobTemplate": {"spec": template}} if kind == "CronJob" else template),
+        "status": status or {},
+    }
+
+
+@pytest.mark.parametrize(
+    ("workloads", "is_standby"),
+    [
+        ([workload("StatefulSet", replicas=0)], True),
+        ([workload("CronJob")], True),
+        ([workload("Job", suspend=True)], True),
+        ([workload("Job", status={"completionTime": "2026-01-01T00:00:00Z"})], True),
+        ([workload("Job", status={"failed": 7})], False),
+        ([workload("DaemonSet", status={"desiredNumberScheduled": 0})], False),
+        ([workload("Deployment", label="wbe", replicas=0)], False),
+        ([workload("Deployment", namespace="other", replicas=0)], False),
+        ([workload("Deployment", replicas=0), workload("StatefulSet", replicas=1)], False),
+    ],
+)
+def test_a_service_is_on_standby_only_if_its_workloads_should_have_no_pod(workloads, is_standby):
+    service = app("web")[1] | {"metadata": {"name": "web", "namespace": "default"}}
+    objects = {f"{each['kind'].lower()}s": [each] for each in (service, *workloads)}
+    assert (WEB in standby_services(objects)) == is_standby
 
 
 @pytest.mark.system
