@@ -250,8 +250,31 @@ def test_config_values_arrive_as_typed() -> None:
     text = "python: h.py\nenv: {A: 1.10, NO: 0022, C: }\nset: {on.x: off}\narguments: [1e3]"
     Path("kube-actors-test.yaml").write_text(text)
     _, output = run("--dry-run")
-    assert {"A=1.10", "NO=0022", "C=", "on.x=off", "1e3"} <= set(output.splitlines()[-1].split())
-    assert "write false, or quote it" in output
+    assert {"A=1.10", "NO=0022", "C=", "on.x=false", "1e3"} <= set(output.splitlines()[-1].split())
+
+
+@pytest.mark.parametrize(
+    ("setting", "expected"),
+    [
+        ("debug: no", "debug=false"),
+        ("debug: On", "debug=true"),
+        ("on: no", "on=false"),
+        ("unknown: 'no'", "unknown=no"),
+        ("country: no", "country=no"),
+        ("'zones[0].name': n", "'zones[0].name=n'"),
+        ("db.fsync: off", "db.fsync=off"),
+        ("quoted: no", "quoted=false"),
+        ("size: 1_000", "size=1000"),
+        ("country: 047", "country=047"),
+        ("tag: 1.10", "tag=1.10"),
+    ],
+)
+def test_a_helm_value_in_the_config_takes_the_type_of_its_default(setting, expected) -> None:
+    values = "{debug: true, country: se, zones: [{name: a}], quoted: 'true', size: 1, tag: 1.9}"
+    files = {"c/Chart.yaml": "name: c", "c/values.yaml": values}
+    files |= {"c/charts/db/Chart.yaml": "name: db", "c/charts/db/values.yaml": "fsync: 'on'"}
+    repository(files | {"kube-actors-test.yaml": f"python: h.py\nfrom: c\nset: {{{setting}}}"})
+    assert expected in run("--dry-run")[1].split()
 
 
 @pytest.mark.parametrize(

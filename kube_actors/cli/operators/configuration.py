@@ -281,8 +281,8 @@ def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
             )
             raise ValueError(f"{name}: there is no such option{hint}")
         if name == "set" and isinstance(given, dict):
-            _warn_of_true_strings(typed[name], given)
-        if name in _AS_TYPED and given is not None:
+            given = _helm_values(typed[name], given, options | _given(ctx))
+        elif name in _AS_TYPED and given is not None:
             given = typed[name]
         try:
             yield from ((name, value) for value in _values(ctx, known[name], given))
@@ -290,11 +290,19 @@ def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
             raise ValueError(f"{name}: {error.message}") from None
 
 
-def _warn_of_true_strings(typed: Mapping[str, Any], parsed: Mapping[str, Any]) -> None:
-    for key, text in typed.items():
-        if parsed.get(key) is False and str(text).lower() != "false":
-            problem = f"Helm takes {key}={text} for a string, which counts as true"
-            echo(f"warning: set: {problem}: write false, or quote it", err=True)
+def _helm_values(
+    typed: Mapping[str, Any], parsed: Mapping[str, Any], options: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Give each value under ``set`` the type that it has in the chart of ``options``."""
+    from kube_actors.operators.deployment import default_values, setting_value
+    from kube_actors.operators.discovery import Repository
+
+    sources = options.get("from") or Repository().charts
+    charts = sources if isinstance(sources, list | tuple) else [sources]
+    defaults = [values for chart in charts for values in default_values(chart)]
+    if len(typed) == len(parsed):  # YAML reads a key such as `on` as `true`.
+        parsed = dict(zip(typed, parsed.values(), strict=True))
+    return {key: setting_value(key, text, parsed.get(key), defaults) for key, text in typed.items()}
 
 
 def _values(ctx: click.Context, parameter: click.Parameter, given: Any) -> list[str | bool]:

@@ -10,13 +10,17 @@ from kube_actors.operators.deployment.arguments import program_arguments, split_
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
 from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.deployment.rendering import (
+    default_values,
     defined_kinds,
     find_chart,
     is_rendered,
     render,
 )
+from kube_actors.operators.deployment.values import setting_value
 
 __all__ = [
+    "default_values",
+    "setting_value",
     "Deployment",
     "Pod",
     "defined_kinds",

@@ -193,6 +193,23 @@ def _chart_crds(chart: Path, complete: Path) -> list[Object]:
     return []
 
 
+def default_values(source: object) -> list[Any]:
+    """Return the values of a chart, and then those of its subcharts, as far as they can be read."""
+    if (chart := find_chart(source)) is None:
+        return []
+    found = []
+    with suppress(ValueError, OSError):  # Rendering reports it.
+        if chart.is_dir():
+            found.append(read_document(chart / "values.yaml", allow_duplicates=True).value)
+        else:
+            output = _output(chart, "helm", ["show", "values", str(chart.absolute())])
+            found.append(parse_document(output, chart, allow_duplicates=True).value)
+    for subchart in sorted(chart.glob("charts/*")):
+        with suppress(ValueError, OSError):
+            found += [{_release_name(subchart): values} for values in default_values(subchart)]
+    return found
+
+
 def _release_name(chart: Path) -> str:
     """Name the release after its chart, as most installation guides do."""
     if chart.is_dir():

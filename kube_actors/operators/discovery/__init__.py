@@ -6,7 +6,15 @@ and keeps the first with which it does real work. Every choice comes with its re
 """
 
 from kube_actors.operators.discovery.choices import Candidates, discover
-from kube_actors.operators.discovery.repository import Choice, NotDiscovered
+from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
 from kube_actors.operators.discovery.selection import NothingWorks, Selection
 
-__all__ = ["Candidates", "Choice", "NotDiscovered", "NothingWorks", "Selection", "discover"]
+__all__ = [
+    "Candidates",
+    "Choice",
+    "NotDiscovered",
+    "NothingWorks",
+    "Repository",
+    "Selection",
+    "discover",
+]
