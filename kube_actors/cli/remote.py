@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import IO, Any
+from typing import Any
 
 import click
 
@@ -23,6 +23,8 @@ from kube_actors.kubeconfig import (
 )
 
 TIMEOUT_S = 10.0
+STORE_TIMEOUT_S = 60.0
+"""For store commands, whose own timeouts must end first, because they name the cause."""
 _ERROR_BYTES_MAX = 1 << 16
 
 
@@ -49,13 +51,13 @@ def request_json(
     return answer
 
 
-def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
-    """Stream a debug API response into a file; raises like ``request_json``."""
+def download(kubeconfig: Kubeconfig, what: str) -> Iterator[bytes]:
+    """Yield a debug API response in blocks; raises like ``request_json``."""
     with _answered(kubeconfig, what, {}) as response:
         try:
             while block := response.read(1 << 16):
-                out.write(block)
-        except http.client.HTTPException as error:
+                yield block
+        except (OSError, http.client.HTTPException) as error:
             raise CannotReach(f"the response was truncated ({error!r})") from None
         if response.length:
             raise CannotReach(f"the response was truncated ({response.length} bytes are missing)")
@@ -97,10 +99,11 @@ def _answered(
         raise CannotReach(str(error)) from None
     path = what if what.startswith("/") else f"/debug/kube-actors/{what}"
     payload = None if body is None else json.dumps(body).encode()
+    timeout_s = STORE_TIMEOUT_S if what.startswith("store/") else TIMEOUT_S
     with ExitStack() as cleanup:
         try:
             response = cleanup.enter_context(
-                send_request(config, credentials.tls, cleanup, path, headers, payload, TIMEOUT_S)
+                send_request(config, credentials.tls, cleanup, path, headers, payload, timeout_s)
             )
             failure = None if response.status == 200 else response.read(_ERROR_BYTES_MAX)
         except (OSError, http.client.HTTPException, ValueError) as error:

@@ -7,9 +7,8 @@ import click
 
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.errors import as_failure
-from kube_actors.cli.flags import DIRECTORY, FILE
 from kube_actors.cli.output import echo
-from kube_actors.host import sync_file
+from kube_actors.cli.snapshot import snapshot
 
 
 @click.group()
@@ -130,13 +129,18 @@ def _show_alarms(answer: dict[str, Any]) -> None:
 @kubeconfig_option
 def defrag(kubeconfig: Kubeconfig) -> None:
     """Replace every member's log by a snapshot, one member after the other."""
-    for place, sizes in _ask(kubeconfig, "defrag")["members"].items():
+    from kube_actors.cli.remote import CannotReach
+
+    answer = _ask(kubeconfig, "defrag")
+    for place, sizes in answer["members"].items():
         before, after = sizes["before"], sizes["after"]
         echo(
             f"store/{place}: log {before['logBytes']} -> {after['logBytes']} bytes, "
             f"data {before['sizeBytes']} -> {after['sizeBytes']} bytes, "
             f"{after['inUseBytes']} in use"
         )
+    if failed := answer.get("failed"):
+        raise CannotReach("; ".join(f"store/{n} was left out: {why}" for n, why in failed.items()))
 
 
 @store.command("move-leader")
@@ -156,13 +160,14 @@ def move_leader(kubeconfig: Kubeconfig, member: int) -> None:
 )
 @kubeconfig_option
 def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
-    """Rebuild a member from its peers: its log is set aside, and the group loses no data.
+    """Rebuild a member from its peers: its log is set aside once they can do without it.
 
     DIR is the directory of a member that is not running: DATA_DIR/store/3 of an `up`,
     DATA_DIR/store of a `master`. It is rebuilt at its next start. `store/3` is a member of a
     running `up`.
     """
     from kube_actors.store import DiskError, prepare_rebuild
+    from kube_actors.store.disk import IdentityFile
 
     if target.startswith("store/") and target.removeprefix("store/").isdecimal():
         place = int(target.removeprefix("store/"))
@@ -171,124 +176,13 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         return
     with as_failure(DiskError, OSError):
         number = prepare_rebuild(Path(target), member)
+        has_log = IdentityFile(Path(target)).load().has_log
+    fate = "is kept until its peers can do without it" if has_log else "was put aside"
     whose = f" of member {number}" if number else ""
     echo(
-        f"{target}: the log{whose} was put aside; start it, and it gets everything from its peers "
+        f"{target}: the log{whose} {fate}; start it, and it gets everything from its peers "
         "under a new number"
     )
 
 
-@store.group()
-def snapshot() -> None:
-    """Save, inspect and restore snapshots of the store."""
-
-
-@snapshot.command("save")
-@kubeconfig_option
-@click.argument("file", type=FILE)
-def save(kubeconfig: Kubeconfig, file: Path) -> None:
-    """Save the store of a running cluster to FILE, atomically and verified."""
-    from kube_actors.cli.remote import download
-    from kube_actors.serialization import private_opener
-    from kube_actors.store import CorruptLog, decode_saved
-
-    part = file.with_name(file.name + ".part")
-    try:
-        # A leftover may be anybody's to read; the file holds every Secret.
-        part.unlink(missing_ok=True)
-        with open(part, "xb", opener=private_opener) as out:
-            download(kubeconfig, "store/snapshot", out)
-            out.flush()
-            sync_file(out.fileno())
-        saved = decode_saved(part.read_bytes(), str(part))
-        part.replace(file)
-    except CorruptLog as error:
-        raise click.ClickException(f"the downloaded snapshot is damaged: {error}") from None
-    except OSError as error:
-        raise click.ClickException(f"cannot write {part}: {error.strerror}") from None
-    finally:
-        part.unlink(missing_ok=True)
-    echo(f"{file}: revision {saved.revision}, {saved.keys} keys, {saved.size_bytes} bytes")
-
-
-@snapshot.command("status")
-@click.argument("file", type=FILE)
-def status(file: Path) -> None:
-    """Verify FILE and summarize its contents."""
-    saved = _read(file)
-    echo(f"revision      {saved.revision}")
-    echo(f"compacted to  {saved.compact_revision}")
-    echo(f"keys          {saved.keys}")
-    echo(f"leases        {saved.leases}")
-    echo(f"bytes         {saved.size_bytes}")
-    echo(f"sha256        {saved.sha256}")
-
-
-@snapshot.command("restore")
-@click.argument("file", type=FILE)
-@click.option(
-    "--data-dir",
-    required=True,
-    type=DIRECTORY,
-    help="The new data directory.",
-)
-@click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
-@click.option("--token", default="", help="Distinguishes clusters restored from the same file.")
-@click.option(
-    "--bump-revision", default=0, metavar="N", help="Raise the revision by N over that in FILE."
-)
-@click.option(
-    "--mark-compacted",
-    is_flag=True,
-    help="Compact all history, so that clients with old revisions relist.",
-)
-@click.option(
-    "--one",
-    "alone",
-    is_flag=True,
-    help="Make the directory of one `master` process; repeat it, with the same options, for each.",
-)
-def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
-    """Create a new cluster's data directory from FILE; start it with `up --data-dir`.
-
-    With --one, create the directory of just one master of a multi-process cluster.
-    """
-    import anyio
-
-    from kube_actors.cluster import record_master_count
-    from kube_actors.serialization import make_private_directory
-    from kube_actors.store import DiskError, restore_directories
-
-    saved = _read(file)
-    if masters not in (1, 3, 5):
-        raise click.UsageError(f"a cluster must have 1, 3 or 5 masters, not {masters}")
-
-    place = data_dir / "store"
-    if place.exists() and any(place.iterdir()):
-        raise click.ClickException(f"{place} is not empty: restore into a new directory")
-
-    async def run() -> None:
-        await restore_directories(saved, place, masters, **options)
-
-    with as_failure(DiskError, OSError, ValueError):
-        make_private_directory(data_dir)
-        record_master_count(data_dir, masters)
-        anyio.run(run)
-    revision = saved.revision + options["bump_revision"]
-    whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
-    echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")
-
-
-def _read(file: Path) -> Any:
-    from kube_actors.store import CorruptLog, NewerFormat, decode_saved
-
-    try:
-        return decode_saved(file.read_bytes(), str(file))
-    except NewerFormat as error:
-        raise click.ClickException(str(error)) from None
-    except CorruptLog as error:
-        raise click.ClickException(
-            f"{error}; use another file: save one with `kube-actors store snapshot save`"
-        ) from None
-    except OSError as error:
-        raise click.ClickException(f"cannot read {file}: {error.strerror}") from None
+store.add_command(snapshot)

@@ -33,6 +33,7 @@ from kube_actors.cluster.directory import (
     DataDirectoryError,
     DataDirectoryInUse,
     record_master_count,
+    restoring_store,
     sweep_scratch,
 )
 from kube_actors.cluster.entry_point import run
@@ -87,6 +88,7 @@ __all__ = [
     "fork_with_loop",
     "read_cluster_file",
     "record_master_count",
+    "restoring_store",
     "run",
     "simulating",
     "sweep_scratch",

@@ -56,6 +56,7 @@ from kube_actors.cluster.readiness import (
 from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
+from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.invariants import Livelock, Violation
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
@@ -201,6 +202,7 @@ class Assembly(Lifecycle):
                 self.health = Health(embedder, self.config.masters, self.app, engine)
                 self.health.quorum = self.faults.quorum = self.config.quorum
                 self.faults.connect(tasks, self.client, lambda: self.health.leader)
+                self._administration = self._administer()
                 self._lookout = InspectionHandler(
                     embedder, self.app, self.faults, self.health, engine
                 )
@@ -227,6 +229,13 @@ class Assembly(Lifecycle):
                 # Kill all at once: one by one, each would wait on a loop the rest keep busy.
                 for spec in self.config.nodes:
                     root.kill(f"node/{spec.name}")
+
+    def _administer(self) -> StoreAdministration:
+        faults = self.faults
+        rebuild = partial(self._disks.rebuild, faults)
+        return StoreAdministration(
+            self.actor, self.config.masters, rebuild, lambda: faults.troubles
+        )
 
     def _why_no_restart(self) -> str:
         protocol = self.protocol

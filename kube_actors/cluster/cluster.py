@@ -5,6 +5,7 @@ Leaving the block, or cancelling it at any moment, ends every actor, process and
 global: several clusters live in one process.
 """
 
+import logging
 import os
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from pathlib import Path
@@ -59,13 +60,12 @@ from kube_actors.cluster.readiness import (
 )
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
-from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.controllers import CustomController
 from kube_actors.dns import Resolve
 from kube_actors.node.images import Image
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
-from kube_actors.store import Disk, MajorityClient, disks_from_snapshot
+from kube_actors.store import Disk, MajorityClient, backup, disks_from_snapshot
 
 if TYPE_CHECKING:
     from kube_actors.cluster.tracing import MessageStream
@@ -350,12 +350,18 @@ class Cluster(Assembly, PodStreaming, Checks):
     async def snapshot(self) -> bytes:
         """Return a snapshot of the whole store, for ``Cluster(snapshot=…)``.
 
+        It has every acknowledged write. Without a majority, it is the state of the most advanced
+        member that responds: a warning is logged, and ``decode_saved(data).may_be_behind`` is true.
+
         Raises:
             ActorError: No store member responds.
             CorruptLog: A member's data is damaged.
         """
         async with MajorityClient(self.actor, self._every("store")).snapshot() as parts:
-            return b"".join([bytes(part.data) async for part in parts])
+            data = b"".join([bytes(part.data) async for part in parts])
+        if backup.may_be_behind(data):
+            logging.getLogger(__name__).warning("the snapshot may be behind: no majority answers")
+        return data
 
     async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:
         """Look up a name in cluster DNS. This also works in a fully simulated cluster.
@@ -408,7 +414,8 @@ class Cluster(Assembly, PodStreaming, Checks):
     async def rebuild_store(self, master: int) -> int:
         """Discard a master's store data and replicate it again from the other members.
 
-        Use it when a member's log is damaged. The others must have a quorum without it.
+        Use it when a member's log is damaged. It waits up to ten seconds until the others have a
+        quorum without it, and returns when the rebuild has started.
 
         Args:
             master: The master's number, from 1.
@@ -417,7 +424,8 @@ class Cluster(Assembly, PodStreaming, Checks):
             The member's previous number.
 
         Raises:
-            ValueError: There is no such master, or the store runs on a ``protocol``.
+            ValueError: There is no such master, the store runs on a ``protocol``, or the
+                others cannot do without this member.
         """
         if self.protocol is not None:
             raise ValueError(
@@ -426,17 +434,15 @@ class Cluster(Assembly, PodStreaming, Checks):
             )
         if master not in range(1, self.config.masters + 1):
             raise ValueError(f"there is no master {master!r}: use 1 to {self.config.masters}")
-        return await self._disks.rebuild(self.faults, master)
+        is_damaged = bool(self.faults.machines[f"master/{master}"].trouble)
+        return await self._administration.rebuild(master, is_damaged=is_damaged)
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Handle a debug API request: ``status``, fault injection or store administration."""
         if what.startswith("store/"):
             if self._engine is not None:
                 raise ValueError("the store is an external engine: use its own tools (etcdctl)")
-            administration = StoreAdministration(
-                self.actor, self.config.masters, self.rebuild_store
-            )
-            return await administration.answer(what.removeprefix("store/"), asked)
+            return await self._administration.answer(what.removeprefix("store/"), asked)
         if what == "status":
             REQUESTS.read(Nothing, asked)
             return await self.status()

@@ -14,7 +14,12 @@ from pathlib import Path
 
 from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
 from kube_actors.host import lock_file, unlock_file
-from kube_actors.serialization import make_private_directory, remove_tree, write_private
+from kube_actors.serialization import (
+    make_private_directory,
+    output_directory,
+    remove_tree,
+    write_private,
+)
 
 SCRATCH = "kube-actors-"
 # Other kinds of lock do not see flock, so a Python without it would sweep running clusters.
@@ -56,6 +61,25 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
         yield data_dir
     finally:
         unlock_file(lock)
+
+
+@contextmanager
+def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
+    """Yield a directory that becomes the store of ``data_dir`` if the block succeeds.
+
+    Raises OSError, also if there is a store already or a cluster runs there.
+    """
+    store = data_dir / "store"
+    if store.exists() and any(store.iterdir()):
+        raise DataDirectoryError(f"{store} is not empty: restore into a new directory")
+    if data_dir.exists() and any(data_dir.iterdir()):
+        with cluster_directory(data_dir), output_directory(store, private=True) as staged:
+            yield staged
+            record_master_count(data_dir, masters)
+    else:
+        with output_directory(data_dir, private=True, last=store.name) as staged:
+            record_master_count(staged, masters)
+            yield staged / store.name
 
 
 def sweep_scratch() -> None:

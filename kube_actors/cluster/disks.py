@@ -5,14 +5,15 @@ rebuilt from the others.
 """
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import anyio
 
 from kube_actors import store
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.cluster.faults import Faults
 from kube_actors.store import Disk, DiskInUse, MemoryDisk, prepare_rebuild
-from kube_actors.store.disk import Identity
 
 CLOSE_S, CLOSE_ATTEMPTS = 0.1, 50
 """How long a member that was told to end may take to close its files."""
@@ -48,10 +49,9 @@ class StoreDisks:
         return self._disks[number]
 
     async def rebuild(self, faults: Faults, master: int) -> int:
-        """Restart a master with an empty Raft log, and return its previous member number.
+        """Restart a master with its disk marked for a rebuild, and return its member number.
 
-        The old log is set aside, and the data is replicated again from the other members, which
-        must have a quorum without it. Raises DiskError.
+        The member keeps its log until the group has replaced it. Raises DiskError.
         """
         name = f"master/{master}"
         faults.kill(name)
@@ -59,8 +59,9 @@ class StoreDisks:
             if self._data_dir is None:
                 disk = self._disks[master]
                 assert isinstance(disk, MemoryDisk)
-                number = disk.load().member or master
-                disk.keep(Identity(replacing=number))
+                identity = disk.load()
+                number = identity.replacing or identity.member or master
+                disk.keep(identity.marked_for_rebuild(number))
             else:
                 number = await _prepared(self._directory(master))
                 # What failed once is not trusted again; this is another log.
@@ -76,9 +77,10 @@ class StoreDisks:
 
 
 async def _prepared(directory: Path) -> int:
+    prepare = partial(run_in_thread_or_inline, partial(prepare_rebuild, directory))
     for _ in range(CLOSE_ATTEMPTS):
         try:
-            return prepare_rebuild(directory)
+            return await prepare()
         except DiskInUse:
             await anyio.sleep(CLOSE_S)
-    return prepare_rebuild(directory)
+    return await prepare()

@@ -43,6 +43,7 @@ from kube_actors.store import (
     member_address,
     run_member,
 )
+from kube_actors.store.group import LogReplaced
 
 if TYPE_CHECKING:
     from kube_actors.store.member.pluggable import ProtocolGroup
@@ -201,6 +202,7 @@ async def run_store_member(
     """
     number = config.member
     machine.trouble = ""
+    machine.is_removed = False
     try:
         if group is None:
             await run_member(actor, config, disk())
@@ -209,7 +211,10 @@ async def run_store_member(
 
             await run_protocol_member(actor, config, disk(), group)
         machine.trouble = f"store/{number}: it was removed from its group"
+        machine.is_removed = True
         removed()
+    except LogReplaced:
+        raise
     except DiskError as error:
         machine.trouble = f"store/{number}: {error}"
         if not isinstance(error, CannotRebuild | CorruptLog | ForeignDisk | LostLog):

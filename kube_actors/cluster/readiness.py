@@ -16,7 +16,7 @@ from kube_actors.admin_api import MasterState, NodeState
 from kube_actors.api import Object, StatusError
 from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
-from kube_actors.cluster.faults import Faults, cached
+from kube_actors.cluster.faults import Faults, cached, most_stores_failed
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 
@@ -80,7 +80,7 @@ async def wait_ready(
                 missing = of_nodes
                 await _start_all(waves, patience)
                 missing = of_nodes = await _nodes_missing(config, client, faults)
-            _check_disks(config, faults)
+            _check_disks(faults)
             if missing:
                 _check_crashes(config, faults)
         return
@@ -97,10 +97,11 @@ async def _start_all(waves: Iterator[None], patience: anyio.CancelScope) -> None
     patience.deadline = anyio.current_time() + left_s
 
 
-def _check_disks(config: ClusterConfig, faults: Faults) -> None:
-    troubles = faults.troubles
-    if len(troubles) > config.masters // 2:
-        raise NotReady(f"the store cannot be opened: {'; '.join(troubles)}")
+def _check_disks(faults: Faults) -> None:
+    if most_stores_failed(
+        one for one in faults.machines.values() if one.name.startswith("master/")
+    ):
+        raise NotReady(f"the store cannot be opened: {'; '.join(faults.troubles)}")
 
 
 def _check_crashes(config: ClusterConfig, faults: Faults) -> None:

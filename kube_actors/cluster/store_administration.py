@@ -4,7 +4,11 @@ Serves ``/debug/kube-actors/store/…`` with JSON data, or with the bytes of a s
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import suppress
+from math import inf
 from typing import Any
+
+import anyio
 
 from kube_actors.actor import (
     Actor,
@@ -43,23 +47,45 @@ from kube_actors.store import (
     StoreClient,
     member_address,
 )
+from kube_actors.store.messages import MemberNotFound, MembershipRefused, NotLeader
 
 CHANGES = ("add", "remove", "promote", "update")
 VERBS = ("members", *CHANGES, "alarms", "disarm", "defrag", "move-leader", "snapshot", "rebuild")
 
-CANNOT_NOW = (ActorCrashed, DeadlineExceeded, NoQuorum, OutcomeUnknown, Overloaded, Unreachable)
+CANNOT_NOW = (
+    ActorCrashed,
+    DeadlineExceeded,
+    NoQuorum,
+    NotLeader,
+    OutcomeUnknown,
+    Overloaded,
+    Unreachable,
+)
+
+REBUILD_WAIT_S = 10.0
+"""How long a rebuild waits to become safe, as for the one before it to finish."""
+_RETRY_S = 0.25
 
 Rebuild = Callable[[int], Awaitable[int]]
-"""Rebuilds the store of a master, by its number; returns the number that its member had."""
+"""Restarts a master's member, ``marked_for_rebuild``; returns the ID that the member had."""
 
 
 class StoreAdministration:
     """Handles etcdctl-like requests to the store: membership, alarms, snapshots and rebuilds.
 
-    ``masters`` is the number of masters, whose store members are tried in order.
+    ``masters`` is the number of masters, whose store members are tried in order. ``rebuild`` is
+    None if they run in other processes. ``troubles`` lists the known reasons why members are down.
     """
 
-    def __init__(self, actor: Actor, masters: int, rebuild: Rebuild) -> None:
+    def __init__(
+        self,
+        actor: Actor,
+        masters: int,
+        rebuild: Rebuild | None,
+        troubles: Callable[[], list[str]] = list,
+    ) -> None:
+        self._troubles = troubles
+        self._rebuild_lock = anyio.Lock()
         self._actor = actor
         self._places = tuple(range(1, masters + 1))
         self._rebuild = rebuild
@@ -68,7 +94,7 @@ class StoreAdministration:
         """Send later administration requests to the store members of these masters, by number."""
         self._places = tuple(masters)
 
-    def _client(self, *masters: int) -> StoreClient:
+    def _client(self, *masters: int) -> MajorityClient:
         places = masters or self._places
         return MajorityClient(self._actor, [member_address(place) for place in places])
 
@@ -85,8 +111,16 @@ class StoreAdministration:
         """
         try:
             return await self._answer(verb, asked)
+        except NoQuorum as error:
+            if not (troubles := self._troubles()):
+                raise
+            count = f"{error.answering} of {error.members} members answer"
+            cause = "; ".join((error.cause or count, *troubles))
+            raise NoQuorum(error.answering, error.members, cause) from None
         except CANNOT_NOW:
             raise
+        except MembershipRefused as error:
+            raise self._refusal(error) from error
         except (ActorError, DiskError) as error:
             raise ValueError(str(error) or type(error).__name__) from error
 
@@ -101,7 +135,8 @@ class StoreAdministration:
             number = REQUESTS.read(AskedMember, asked).member
             return to_json_data(MemberSizes.of(await client.move_leader(number)))
         if verb == "rebuild":
-            return await self._rebuilt(REQUESTS.read(RebuiltStore, asked).master)
+            place = REQUESTS.read(RebuiltStore, asked).master
+            return to_json_data(Rebuilt(place, await self.rebuild(place)))
         if verb not in VERBS:
             raise ValueError(f"unknown verb {verb!r}: use one of {', '.join(VERBS)}")
         REQUESTS.read(Nothing, asked)
@@ -133,44 +168,75 @@ class StoreAdministration:
         number = REQUESTS.read(AskedMember, asked).member
         if verb == "remove":
             # The member that leaves is asked last, because it may exit before it replies.
-            places = sorted(self._places, key=lambda place: place == number)
+            leaving = [place_of(one) for one in await client.members() if one.id == number]
+            places = sorted(self._places, key=lambda place: place in leaving)
             return await self._client(*places).remove_member(number)
         return await client.promote_member(number)
 
-    async def _rebuilt(self, place: int) -> dict[str, Any]:
+    async def rebuild(self, place: int, *, is_damaged: bool = False) -> int:
+        """Start the rebuild of a master's member once that is safe; return the member's old ID.
+
+        A member that ``is_damaged`` has nothing to lose, so it is started at once. Raises
+        ValueError, with nothing changed, if the rebuild stays unsafe for ``REBUILD_WAIT_S``.
+        """
         if place not in self._places:
             raise ValueError(f"there is no master {place}: there are {_listed(self._places)}")
-        await self._check_others(place)
-        return to_json_data(Rebuilt(place, await self._rebuild(place)))
-
-    async def _check_others(self, place: int) -> None:
-        """Raise ValueError unless the other members have the quorum to rebuild this one."""
-        others = [one for one in self._places if one != place]
-        answering = 0
-        for one in others:
-            try:
-                await self._member(one).status()
-            except ActorError:
-                continue
-            answering += 1
-        needed = len(self._places) // 2 + 1
-        if len(others) < needed:
+        if len(self._places) == 1:
             raise ValueError("there are no others to rebuild it from: restore a snapshot instead")
-        if answering < needed:
+        if self._rebuild is None:
             raise ValueError(
-                f"{answering} of the other {len(others)} stores answer and {needed} are needed to "
-                f"rebuild store/{place}; nothing was changed"
+                f"end the process of master/{place}, run `kube-actors store rebuild "
+                "DATA_DIR/store` beside it and start it again"
             )
+        reason: object = "no leader has answered in time"
+        with anyio.move_on_after(REBUILD_WAIT_S) as waiting:
+            while True:
+                # Without the lock, two rebuilds at once would each rely on the other's member.
+                async with self._rebuild_lock:
+                    try:
+                        if not is_damaged:
+                            await self._check_rebuild(place)
+                    except (*CANNOT_NOW, MemberNotFound, MembershipRefused) as error:
+                        reason = error
+                    else:
+                        waiting.deadline = inf
+                        return await self._rebuild(place)
+                await anyio.sleep(_RETRY_S)
+        raise self._refusal(f"cannot rebuild store/{place} now: {reason}")
+
+    async def _check_rebuild(self, place: int) -> None:
+        client = self._client()
+        for member in await client.members():
+            if place_of(member) == place:
+                await client.retire_member(member.id, dry_run=True)
+
+    def _refusal(self, reason: object) -> ValueError:
+        return ValueError("; ".join((str(reason), *self._troubles())))
 
     async def _defragment(self) -> dict[str, Any]:
-        """Defragment one member after the other, so that a majority always answers."""
+        """Defragment one member after the other, so that a majority always answers.
+
+        Members that fail are listed in the response, unless all do.
+        """
+        places = self._places
+        with suppress(*CANNOT_NOW):
+            current = set(map(place_of, await self._client().members()))
+            places = tuple(place for place in places if place in current)
         found: dict[str, Defragmented] = {}
-        for place in self._places:
+        errors: dict[str, ActorError] = {}
+        for place in places:
             client = self._member(place)
-            before = await client.status()
-            after = await client.defragment()
-            found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))
-        return to_json_data(DefragmentedStore(found))
+            try:
+                before = await client.status()
+                after = await client.defragment()
+            except CANNOT_NOW as error:
+                errors[str(place)] = error
+            else:
+                found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))
+        if errors and not found:
+            raise next(iter(errors.values()))
+        failed = {place: str(self._refusal(error)) for place, error in errors.items()}
+        return to_json_data(DefragmentedStore(found, failed))
 
     async def _snapshot(self, client: StoreClient) -> AsyncIterator[bytes]:
         async with client.snapshot() as parts:
@@ -181,3 +247,12 @@ class StoreAdministration:
 
 def _listed(places: tuple[int, ...]) -> str:
     return ", ".join(map(str, places))
+
+
+def place_of(member: MemberInfo) -> int:
+    """Return the number of the master on which a store member runs.
+
+    It differs from the Raft member ID after a rebuild, which gives the member a new ID.
+    """
+    rest = member.address.removeprefix("store/")
+    return int(rest) if rest.isdecimal() else member.id

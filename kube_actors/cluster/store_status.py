@@ -58,9 +58,10 @@ class Defragmented:
 
 @frozen
 class DefragmentedStore:
-    """The defragmentation result of each member, by master number."""
+    """The defragmentation result of each member, or why it ``failed``, by master number."""
 
     members: Mapping[str, Defragmented]
+    failed: Mapping[str, str]
 
 
 @frozen

@@ -7,9 +7,11 @@ valid response, not a member failure, and is raised at once.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
 from math import inf
 from typing import Any, TypeVar
+
+import anyio
 
 from kube_actors.actor import (
     Actor,
@@ -207,9 +209,29 @@ class StoreClient(Administration):
 
     def snapshot(self) -> AbstractAsyncContextManager[AsyncIterator[Any]]:
         """Stream a snapshot from the first member that responds, as ``SnapshotPart`` messages."""
-        return self._stream_from_any(
-            lambda member: self._actor.stream(member, GetSnapshot(), credit=8)
-        )
+        return self._stream_from_any(self._open_snapshot)
+
+    @asynccontextmanager
+    async def _open_snapshot(self, member: Address) -> AsyncGenerator[AsyncIterator[Any], None]:
+        """Open a snapshot's stream, which raises DeadlineExceeded if its member falls silent."""
+
+        async def next_part() -> Any:
+            while True:
+                with anyio.move_on_after(self._timeout_s):
+                    return await anext(stream, None)
+                # A large state takes longer to encode, but its member still answers.
+                await self._call(member, GetStatus())
+
+        async def parts(part: Any) -> AsyncGenerator[Any, None]:
+            while part is not None:
+                yield part
+                part = await next_part()
+
+        async with (
+            self._actor.stream(member, GetSnapshot(), credit=8) as stream,
+            aclosing(parts(await next_part())) as opened,
+        ):
+            yield opened
 
     @asynccontextmanager
     async def _open_watch(

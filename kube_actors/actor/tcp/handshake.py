@@ -100,8 +100,12 @@ def certified_name(certificate: Mapping[str, Any] | None) -> str:
         return ""
     pairs = [pair for relative in certificate.get("subject", ()) for pair in relative]
     names = [value for key, value in pairs if key == "commonName"]
-    hosts = [value for key, value in certificate.get("subjectAltName", ()) if key == "DNS"]
-    return names[0] if len(names) == 1 and names[0] in hosts else ""
+    return names[0] if len(names) == 1 and names[0] in dns_names(certificate) else ""
+
+
+def dns_names(certificate: Mapping[str, Any] | None) -> list[str]:
+    """Return the DNS names in a verified certificate."""
+    return [value for key, value in (certificate or {}).get("subjectAltName", ()) if key == "DNS"]
 
 
 def read_addresses(data: bytes) -> list[str]:

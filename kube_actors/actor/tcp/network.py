@@ -38,7 +38,7 @@ from kube_actors.actor.tcp.control import address_announcement, close_duplicate,
 from kube_actors.actor.tcp.dialling import Dialer
 from kube_actors.actor.tcp.events import CallbackQueue, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
-from kube_actors.actor.tcp.handshake import Hello, read_addresses
+from kube_actors.actor.tcp.handshake import Hello, dns_names, read_addresses
 from kube_actors.actor.tcp.listening import listening
 from kube_actors.actor.tcp.peers import Peer, Routes
 from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes, should_replace
@@ -177,6 +177,11 @@ class TcpNetwork:
         """Return the addresses that a peer has announced; empty if it is not connected."""
         peer = self._connected_peers.get(name)
         return tuple(peer.addresses) if peer is not None else ()
+
+    def certified_hosts(self, name: str) -> list[str]:
+        """Return the DNS names in a peer's certificate; empty if it is not connected over TLS."""
+        peer = self._connected_peers.get(name)
+        return dns_names(peer.connection.certificate) if peer is not None else []
 
     def knows(self, address: Address) -> bool:
         """Check whether the address is bound here or in a connected process."""

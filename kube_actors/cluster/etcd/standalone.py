@@ -27,7 +27,7 @@ from kube_actors.cluster.directory import cluster_directory, read_stored_number,
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.etcd.endpoints import issue_certificates, serve_members
-from kube_actors.cluster.faults import Machine
+from kube_actors.cluster.faults import Machine, most_stores_failed
 from kube_actors.cluster.keys import cluster_number, keys_for
 from kube_actors.cluster.lifecycle import Lifecycle
 from kube_actors.cluster.master import run_store_member
@@ -157,7 +157,7 @@ class StoreServer(Lifecycle):
     async def _wait_ready(self, actor: Actor, urls: list[str]) -> None:
         """Wait until every member that runs serves linearizable reads and lists its endpoint."""
         with anyio.move_on_after(self._ready_timeout_s):
-            while len(self.problems) <= len(self._machines) // 2:
+            while not most_stores_failed(self._machines):
                 with suppress(ActorError):
                     if await self._all_listed(actor, urls):
                         return

@@ -12,7 +12,7 @@ from kube_actors.cluster.faults.derived import DerivedMethods
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.links import link_end, link_state
-from kube_actors.cluster.faults.machines import Machine, machine_of
+from kube_actors.cluster.faults.machines import Machine, machine_of, most_stores_failed
 from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
 from kube_actors.cluster.faults.pods import cached
 from kube_actors.cluster.faults.requests import change_faults, run_verb
@@ -25,6 +25,7 @@ else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "most_stores_failed",
     "RealNetworkFaults",
     "RULE_IDS",
     "FaultSet",

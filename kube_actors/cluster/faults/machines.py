@@ -1,6 +1,6 @@
 """The machines of a cluster, and which machine each actor runs on."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 import attrs
@@ -45,6 +45,7 @@ class Machine:
     is_simulated: bool = False
     has_own_network: bool = False
     was_shut_down: bool = False
+    is_removed: bool = False
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.
@@ -68,6 +69,12 @@ class Machine:
         """
         kind, _, name = self.name.partition("/")
         return tuple(f"{part}/{name}" for part in (NODE_PARTS if kind == "node" else MASTER_PARTS))
+
+
+def most_stores_failed(masters: Iterable[Machine]) -> bool:
+    """Check whether errors keep most store members down; removed members do not count."""
+    members = [machine for machine in masters if not machine.is_removed]
+    return sum(bool(machine.trouble) for machine in members) > len(members) // 2
 
 
 def machine_of(address: str) -> str:

@@ -69,7 +69,7 @@ from kube_actors.cluster.processes.chaos import Coordinator, run_agent
 from kube_actors.cluster.processes.discovery import run_announcer
 from kube_actors.cluster.processes.join import FAULT_REPLIES, Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
-from kube_actors.cluster.processes.pki_directory import PkiDirectory
+from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
@@ -231,7 +231,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
                     tls=tls,
                     incarnation=incarnation,
                     seed=seed,
-                    may_hold=self.master_list.join.may_hold,
+                    may_hold=self._may_hold,
                     may_send=self.master_list.join.may_send,
                 ) as self.network,
                 ActorSystem(
@@ -263,6 +263,10 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
                 yield self
                 tasks.cancel_scope.cancel()
 
+    def _may_hold(self, name: str, address: Address) -> bool:
+        is_master = MASTER_HOST in self.network.certified_hosts(name)
+        return self.master_list.may_hold(name, address, has_master_certificate=is_master)
+
     def _connect(
         self, root: Supervisor, links: FaultyNetwork, caller: Actor, tasks: TaskGroup
     ) -> None:
@@ -270,7 +274,9 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         actor = self.actor
         self.app = ApiLoadBalancer(ADMIN_GROUP, self._keys.admin_token, self._debug)
         self.dashboard = DashboardApp(self.app, self._keys.admin_token)
-        self._administration = StoreAdministration(actor, self.masters, _refuse_rebuild)
+        self._administration = StoreAdministration(
+            actor, self.masters, None, lambda: self._faults.troubles
+        )
         # Use only the local API server: a stopped peer would block its users.
         self.client = self._client_of(self.number)
         self.health = Health(actor, self.masters, self.app)
@@ -412,10 +418,3 @@ def _check_host(options: MasterOptions) -> None:
             f"the certificate of {options.name} is not for {host}, so no client would trust the "
             f"API there: issue it with `kube-actors pki issue … {options.name} --host {host}`"
         )
-
-
-async def _refuse_rebuild(master: int) -> int:
-    raise ValueError(
-        f"end the process of master/{master}, run `kube-actors store rebuild DATA_DIR/store` "
-        "beside it and start it again"
-    )

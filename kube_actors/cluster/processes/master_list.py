@@ -1,8 +1,9 @@
 """The list of masters in a multi-process cluster, kept in step with Raft membership.
 
 It starts from ``--join``. A process added to the group by name becomes a master and, like those in
-``--join``, may use any actor address. Names are never dropped while this process runs, because a
-removed member must still be notified of its removal.
+``--join``, may use any actor address. So does one that acts as a master and has a master's
+certificate: it may have been added while this one was away, or must be told of its removal. The
+group alone decides who votes. Names are never dropped while this process runs.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,6 +16,7 @@ from kube_actors.api import with_port
 from kube_actors.cluster.config import InvalidConfig
 from kube_actors.cluster.processes.discovery import MasterAddress
 from kube_actors.cluster.processes.join import Endpoint, Join, parse_endpoint
+from kube_actors.cluster.store_administration import place_of
 from kube_actors.store import GetStatus, ListMembers, MemberInfo, Members, MemberStatus
 from kube_actors.store.messages import UpdateMember
 
@@ -36,6 +38,16 @@ class MasterList:
         self.places = join.places
         self.addresses: tuple[MasterAddress, ...] = ()
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
+
+    def may_hold(self, name: str, address: str, *, has_master_certificate: bool) -> bool:
+        """Check a process's claim to an address, and admit it if that shows it to be a master."""
+        if self.join.may_hold(name, address):
+            return True
+        number = address.rpartition("/")[2]
+        others = [str(place) for place, holder in self.places.items() if holder not in ("", name)]
+        if has_master_certificate and number.isdecimal() and number not in others:
+            self.join.admitted.add(name)
+        return self.join.is_master(name)
 
     def update(self, members: Sequence[MemberInfo]) -> None:
         """Update the list from the Raft membership; an empty membership is ignored."""
@@ -81,12 +93,3 @@ def _address_of(member: MemberInfo) -> MasterAddress | None:
         # etcdctl can set any URL; the member replaces it with its own.
         return None
     return MasterAddress(member.name, place_of(member), host, port)
-
-
-def place_of(member: MemberInfo) -> int:
-    """Return the number of the master on which a store member runs.
-
-    It differs from the Raft member ID after a rebuild, which gives the member a new ID.
-    """
-    rest = member.address.removeprefix("store/")
-    return int(rest) if rest.isdecimal() else member.id

@@ -5,6 +5,7 @@ nodes of a cluster collide. With the process runtime they are loopback addresses
 each other only if their nodes run on the same host.
 """
 
+import logging
 import os
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -45,7 +46,7 @@ from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.chaos import run_agent
 from kube_actors.cluster.processes.discovery import KnownMasters, discovery_address
 from kube_actors.cluster.processes.join import Join
-from kube_actors.cluster.processes.pki_directory import PkiDirectory
+from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.node.images import Image
@@ -116,6 +117,12 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
         seed = int.from_bytes(os.urandom(8))
         name = options.name
         tls = options.pki.tls(name)
+        if MASTER_HOST in options.pki.hosts(name):
+            logging.getLogger(__name__).warning(
+                "%s has a master's certificate, whose key gives access to the store: issue it "
+                "again with `kube-actors pki issue --node`",
+                name,
+            )
         masters = KnownMasters(options.join, options.pki.number(name))
         plan = self._plan(masters.apiservers)
         sweep_scratch()

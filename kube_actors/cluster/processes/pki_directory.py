@@ -36,6 +36,8 @@ from kube_actors.serialization import make_private_directory, private_opener
 logger = logging.getLogger(__name__)
 
 ETCD_AUTHORITY = "etcd-ca"
+MASTER_HOST = "kubernetes.default.svc"
+"""Only a master's certificate has this name."""
 RESERVED = ("ca", ETCD_AUTHORITY, "sa", "admin", *(host for host in API_HOSTS if "." not in host))
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 _CLIENT_NAME = re.compile(r"[A-Za-z0-9][-_.@A-Za-z0-9]{0,62}")
@@ -187,7 +189,7 @@ class PkiDirectory:
 
     def keys(self, name: str) -> ClusterKeys:
         """Return the keys of master ``name``, including the CA's private key if it is present."""
-        if "kubernetes.default.svc" not in self.hosts(name):
+        if MASTER_HOST not in self.hosts(name):
             raise PkiError(
                 f"{self.path / name}.crt is a node's and cannot serve the API: remove it and its "
                 f"key, then `kube-actors pki issue {self.path} {name}` without --node"

@@ -6,7 +6,6 @@ from typing import Any
 
 from kube_actors.actor import Actor, Overloaded, Unreachable
 from kube_actors.store import StoreClient
-from kube_actors.store.messages import GetSnapshot
 
 TIMEOUT_S = 10.0
 
@@ -39,4 +38,4 @@ class Administration:
 
     def snapshot(self) -> AbstractAsyncContextManager[AsyncIterator[Any]]:
         """Stream a snapshot from the member that this etcd endpoint represents."""
-        return self._actor.stream(self._home, GetSnapshot())
+        return StoreClient(self._actor, [self._home], timeout_s=self._timeout_s).snapshot()

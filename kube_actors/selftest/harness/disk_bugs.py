@@ -35,10 +35,10 @@ def opens_corrupt_log(patch: Patch) -> None:
 def rebuilds_with_old_member_id(patch: Patch) -> None:
     """A member whose log is lost silently restarts empty under its old identity."""
 
-    async def replace(actor: Any, config: Any, old_id: int) -> int:
+    async def replace(self: Any) -> Any:
         await anyio.lowlevel.checkpoint()
-        return old_id
+        return self._old.id
 
     maintenance = inside("kube_actors.store.member.maintenance")
-    patch.setattr(inside("kube_actors.store.group.rebuild"), "_replace", replace)
+    patch.setattr(inside("kube_actors.store.group.rebuild").Rebuild, "_replace", replace)
     patch.setattr(maintenance.Maintenance, "_register_start", lambda self: None)

@@ -15,16 +15,22 @@ if TYPE_CHECKING:
         prepare_rebuild,
         restore_directories,
     )
+    from kube_actors.store.backup.salvage import salvage_snapshot
     from kube_actors.store.backup.snapshot_file import (
+        SAVED_PATTERN,
         SavedSnapshot,
         decode_saved,
         disks_from_snapshot,
         encode_saved,
+        may_be_behind,
     )
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "SAVED_PATTERN",
+    "may_be_behind",
+    "salvage_snapshot",
     "NotAMember",
     "SavedSnapshot",
     "decode_saved",

@@ -3,17 +3,27 @@
 All writes are crash-safe: an interruption leaves either the old state or the new one.
 """
 
+from contextlib import ExitStack
 from pathlib import Path
 
+from attrs import evolve
+
+from kube_actors.raft import ConfigState, EntryType
+from kube_actors.serialization import output_directory
 from kube_actors.store.backup.snapshot_file import FIRST_STATE, SavedSnapshot, restored
+from kube_actors.store.config import member_address
 from kube_actors.store.disk import (
+    CorruptLog,
     DiskError,
     FileDisk,
     Identity,
     IdentityFile,
+    NewerFormat,
     lock_directory,
+    read_directory,
     unlock_directory,
 )
+from kube_actors.store.state import change_of
 
 
 class NotAMember(DiskError):
@@ -21,7 +31,9 @@ class NotAMember(DiskError):
 
 
 def prepare_rebuild(directory: Path, number: int = 0) -> int:
-    """Move a member's log aside and mark it to be rebuilt from its peers at the next start.
+    """Mark a stopped member to be rebuilt from its peers at its next start.
+
+    A damaged log is set aside now, and an intact one only when the group no longer needs it.
 
     Args:
         directory: The member's directory.
@@ -34,6 +46,7 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
         DiskInUse: The member is running.
         NotAMember: The directory is not a member's, or holds the group's only member.
         CorruptLog: The identity file is corrupt and ``number`` was not given.
+        NewerFormat: A newer release wrote the files.
     """
     if (directory / "masters").exists():
         # A whole data directory has a lock too.
@@ -43,21 +56,55 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
         )
     if not (directory / "lock").exists():
         raise NotAMember(f"{directory} is not a store member's directory: it has no lock file")
-    if (directory.absolute().parent.parent / "protocol").is_file():
+    if setting_of(directory, "protocol"):
         raise NotAMember(
             f"{directory} belongs to a store on a protocol, which cannot replace a member: save a "
             "snapshot from the other members, and restore that"
         )
-    _reject_only_member(directory)
+    if quorum := setting_of(directory, "quorum"):
+        raise NotAMember(
+            f"{directory} belongs to a store with the quorum {quorum}, whose members cannot change:"
+            " save a snapshot from the other members, and restore that"
+        )
+    if setting_of(directory, "masters") == "1":
+        raise _only_member(directory)
     lock = lock_directory(directory)
     try:
         identity_file = IdentityFile(directory)
         number = number or _member_id_of(directory, identity_file)
-        identity_file.keep(Identity(replacing=number, rebuild=True))
-        identity_file.set_aside()
+        identity = _checked_identity(directory, identity_file)
+        identity_file.keep(identity.marked_for_rebuild(number))
+        if not identity.has_log:
+            identity_file.set_aside()
     finally:
         unlock_directory(lock)
     return number
+
+
+def _checked_identity(directory: Path, identity_file: IdentityFile) -> Identity:
+    """Return an identity that ``has_log`` only if the log is readable. Raises NotAMember."""
+    try:
+        log = read_directory(directory)
+        identity = identity_file.load()
+    except NewerFormat:
+        raise
+    except CorruptLog:
+        return Identity()
+    config = log.snapshot.metadata.config if log.snapshot else ConfigState()
+    for entry in log.entries:
+        if entry.type is EntryType.CONFIG:
+            config = change_of(entry)[0]
+    match config.voters:
+        case (voter,) if voter == identity.member or member_address(voter) == identity.place:
+            raise _only_member(directory)
+    return evolve(identity, begun=log.promised)
+
+
+def _only_member(directory: Path) -> NotAMember:
+    return NotAMember(
+        f"{directory} is the only member of its group: there is no other member to rebuild it "
+        "from; restore a saved snapshot instead"
+    )
 
 
 def _suggested_directory(data_dir: Path) -> str:
@@ -65,14 +112,13 @@ def _suggested_directory(data_dir: Path) -> str:
     return str(store_dir) if (store_dir / "lock").exists() else f"{store_dir}/1 or another number"
 
 
-def _reject_only_member(directory: Path) -> None:
-    """Raise NotAMember if the cluster's ``masters`` file shows that this is the only member."""
-    for path in (directory.parent / "masters", directory.parent.parent / "masters"):
-        if path.exists() and path.read_text().strip() == "1":
-            raise NotAMember(
-                f"{directory} is the only member of its group: there is no other member to rebuild"
-                " it from; restore a saved snapshot instead"
-            )
+def setting_of(member: Path, name: str) -> str:
+    """Read a setting of the data directory that holds a member's directory; "" if it has none."""
+    for parent in member.resolve().parents[:2]:
+        if (parent / "masters").is_file():
+            path = parent / name
+            return path.read_text(errors="replace").strip() if path.is_file() else ""
+    return ""
 
 
 def _member_id_of(directory: Path, identity_file: IdentityFile) -> int:
@@ -110,7 +156,7 @@ async def restore_directories(
 
     Raises:
         NotAMember: A target directory is not empty.
-        DiskError: Writing failed.
+        DiskError: Writing failed; no member's directory was made.
     """
     snapshot = restored(
         saved, members, token=token, bump_revision=bump_revision, mark_compacted=mark_compacted
@@ -122,12 +168,14 @@ async def restore_directories(
     for member_directory in member_directories:
         if member_directory.exists() and any(member_directory.iterdir()):
             raise NotAMember(f"{member_directory} is not empty: restore into a new directory")
-    for member_directory in member_directories:
-        disk = FileDisk(member_directory)
-        await disk.open()
-        try:
-            await disk.save_snapshot(snapshot)
-            await disk.save(FIRST_STATE, ())
-        finally:
-            await disk.close()
+    # None is renamed into place before all are written.
+    with ExitStack() as staging:
+        for member_directory in member_directories:
+            disk = FileDisk(staging.enter_context(output_directory(member_directory, private=True)))
+            await disk.open()
+            try:
+                await disk.save_snapshot(snapshot)
+                await disk.save(FIRST_STATE, ())
+            finally:
+                await disk.close()
     return member_directories

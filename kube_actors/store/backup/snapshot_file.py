@@ -7,6 +7,7 @@ dropped.
 """
 
 import hashlib
+import re
 import struct
 from collections.abc import Iterator
 from itertools import chain
@@ -43,6 +44,10 @@ FILE_ID = 0x6B61_5361_7665_6401
 
 _HEADER = struct.Struct("<16sQQ")
 _MAGIC = b"kube-actors save"
+_MAGIC_BEHIND = b"kube-actors behd"
+"""Replaces ``_MAGIC`` if no majority has confirmed that the state is current."""
+SAVED_PATTERN = rb".{0,64}?(" + _MAGIC + b"|" + _MAGIC_BEHIND + b")"
+"""Matches the start of a saved snapshot."""
 _END = b"end of saved snapshot "
 _BOLT_MAGIC, _BOLT_MAGIC_OFFSET = 0xED0CDAED.to_bytes(4, "little"), 16
 """Magic number and its offset in a bbolt database, and thus in a real etcd's snapshot."""
@@ -50,7 +55,11 @@ _BOLT_MAGIC, _BOLT_MAGIC_OFFSET = 0xED0CDAED.to_bytes(4, "little"), 16
 
 @frozen
 class SavedSnapshot:
-    """The decoded contents of a saved snapshot file."""
+    """The decoded contents of a saved snapshot file.
+
+    If it ``may_be_behind``, it has the writes up to ``revision``. Otherwise it also has every write
+    that was acknowledged before it was requested.
+    """
 
     index: int
     term: int
@@ -60,19 +69,40 @@ class SavedSnapshot:
     size_bytes: int
     sha256: str
     state: FrozenState = attrs.field(repr=False)
+    may_be_behind: bool = False
 
     @property
     def keys(self) -> int:
         """The number of keys in the saved snapshot. It is recomputed on every access."""
         return Keyspace.restore(self.state.keyspace).count(b"\0", b"\0")
 
+    def includes(self, other: "SavedSnapshot") -> bool:
+        """Check whether this is the same group as in ``other``, at the same or a later entry."""
+        if self.sha256 == other.sha256:
+            return True
+        own, theirs = self.state.roster, other.state.roster
+        # Only a restored group has an ID, but every disk has a random one.
+        shares_disk = not set(own.started).isdisjoint(theirs.started)
+        return (
+            own.group == theirs.group
+            and shares_disk
+            and self.index >= other.index
+            and self.revision >= other.revision
+        )
 
-def encode_saved(snapshot: StateSnapshot) -> Iterator[bytes]:
+
+def may_be_behind(head: bytes) -> bool:
+    """Read ``SavedSnapshot.may_be_behind`` from the start of a file, without decoding it."""
+    match = re.match(SAVED_PATTERN, head, re.DOTALL)
+    return match is not None and match[1] == _MAGIC_BEHIND
+
+
+def encode_saved(snapshot: StateSnapshot, *, may_be_behind: bool = False) -> Iterator[bytes]:
     """Encode a snapshot as a backup file, and yield the file in blocks of about a megabyte."""
     metadata = snapshot.metadata
     digest = hashlib.sha256()
     sequence = 0
-    header = _HEADER.pack(_MAGIC, metadata.index, metadata.term)
+    header = _HEADER.pack(_MAGIC_BEHIND if may_be_behind else _MAGIC, metadata.index, metadata.term)
     state = evolve(snapshot.state, access=without_token_key(snapshot.state.access))
     for part in chain((header,), encode_state(state)):
         sequence += 1
@@ -116,7 +146,7 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
         if parts[-1] != _END + digest:
             raise BadFrame(last_frame_offset, "the checksum of the whole file does not match")
         magic, index, term = _HEADER.unpack(parts[0])
-        if magic != _MAGIC:
+        if magic not in (_MAGIC, _MAGIC_BEHIND):
             raise BadFrame(0, "this is not a saved snapshot")
         state = decode_state(b"".join(parts[1:-1]))
     except (BadFrame, BadSnapshot, struct.error) as error:
@@ -131,6 +161,7 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
         len(data),
         digest.hex(),
         state,
+        magic == _MAGIC_BEHIND,
     )
 
 

@@ -38,7 +38,7 @@ from kube_actors.store.disk.protocol import (
 )
 
 if TYPE_CHECKING:
-    from kube_actors.store.disk.file_disk import FileDisk
+    from kube_actors.store.disk.file_disk import FileDisk, read_directory
     from kube_actors.store.disk.formats import unreadable
     from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
     from kube_actors.store.disk.preflight import reject_newer_files
@@ -47,6 +47,7 @@ else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "read_directory",
     "BadFrame",
     "CorruptLog",
     "Disk",

@@ -28,7 +28,7 @@ from kube_actors.store.disk.protocol import (
     StateSnapshot,
 )
 from kube_actors.store.disk.records import Owner, SnapshotMark
-from kube_actors.store.disk.recovery import LogContents, entries_after_snapshot
+from kube_actors.store.disk.recovery import LogContents, entries_after_snapshot, read_log
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
 from kube_actors.store.disk.sync_policy import SyncPolicy
 from kube_actors.store.disk.wal import WriteAheadLog, failure
@@ -198,23 +198,14 @@ class FileDisk:
                 raise foreign_disk_error(
                     contents.segments[-1].path, "does not record its owner", identity
                 )
-            snapshot = read_newest_snapshot(self._path, log.log_id)
-            _check_snapshot(self._path, contents, snapshot.metadata if snapshot else None)
-            entries = list(contents.entries) if contents else []
-            mark: SnapshotMark | None = None
-            if snapshot is not None:
-                mark = SnapshotMark(snapshot.metadata.index, snapshot.metadata.term)
-                if contents is None or contents.mark != mark:
-                    entries = entries_after_snapshot(entries, mark)
-                entries = [entry for entry in entries if entry.index > mark.index]
+            recovered, mark = _with_snapshot(self._path, log.log_id, contents)
             boots = log.begin(mark)
         except BaseException:
             log.close()
             raise
         self._log = log
-        self._bytes = sum(len(entry.data) for entry in entries)
-        hard_state = contents.hard_state if contents else HardState()
-        return Recovered(boots, hard_state, snapshot, tuple(entries))
+        self._bytes = sum(len(entry.data) for entry in recovered.entries)
+        return attrs.evolve(recovered, boots=boots)
 
     def _require_log(self) -> WriteAheadLog:
         if self._log is None:
@@ -233,6 +224,31 @@ class FileDisk:
         if not isinstance(error, DiskShort):
             # From now on the page cache may return data that never reached the disk.
             self._failure = str(error)
+
+
+def read_directory(path: Path) -> Recovered:
+    """Read a stopped member's log and snapshot without changing them. Raises CorruptLog."""
+    with gc_disabled():
+        contents = read_log(path, read_only=True)
+    return _with_snapshot(path, contents.log_id if contents else 0, contents)[0]
+
+
+def _with_snapshot(
+    path: Path, log_id: int, contents: LogContents | None
+) -> tuple[Recovered, SnapshotMark | None]:
+    """Return the newest snapshot with the log's entries after it, and that snapshot's mark."""
+    snapshot = read_newest_snapshot(path, log_id)
+    _check_snapshot(path, contents, snapshot.metadata if snapshot else None)
+    if contents is None:
+        return Recovered(0, HardState(), None, ()), None
+    entries = list(contents.entries)
+    mark = None
+    if snapshot is not None:
+        mark = SnapshotMark(snapshot.metadata.index, snapshot.metadata.term)
+        if contents.mark != mark:
+            entries = entries_after_snapshot(entries, mark)
+        entries = [entry for entry in entries if entry.index > mark.index]
+    return Recovered(contents.boots, contents.hard_state, snapshot, tuple(entries)), mark
 
 
 def _check_snapshot(

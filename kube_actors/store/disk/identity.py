@@ -18,7 +18,7 @@ from pathlib import Path
 from random import Random
 from typing import Protocol, runtime_checkable
 
-from attrs import field
+from attrs import evolve, field
 from attrs.validators import ge
 
 from kube_actors._base.frozen import frozen
@@ -44,7 +44,8 @@ class Identity:
         replacing: If not 0, the old ID of a member that lost its log. At the next start, the member
             first has the group replace that ID with a new one.
         promote: The member should be promoted to a voter as soon as possible.
-        rebuild: Like ``replacing``, but the old ID is the one in the member's configuration.
+        rebuild: Like ``replacing``, but the old ID is ``member``. If the member has ``begun``, its
+            log is kept until the group has removed that ID.
         place: The address of the member that owns the disk.
         incarnation: Random ID generated when the disk started empty; 0 before that.
         begun: The member may vote and acknowledge entries.
@@ -62,6 +63,17 @@ class Identity:
     begun: bool = False
     founders: tuple[int, ...] = ()
     signed: bool = False
+
+    @property
+    def has_log(self) -> bool:
+        """True if the group may still depend on this disk's log."""
+        return self.begun and not self.replacing
+
+    def marked_for_rebuild(self, member: int) -> "Identity":
+        """Return the identity with which ``member`` is rebuilt at its next start."""
+        if self.has_log:
+            return evolve(self, rebuild=True)
+        return Identity(replacing=member, rebuild=True)
 
 
 class IdentityStore(Protocol):

@@ -68,8 +68,11 @@ def segment_path(directory: Path, number: int) -> Path:
     return directory / f"log-{number:016d}.seg"
 
 
-def read_log(directory: Path) -> LogContents | None:
-    """Read all segments; None if there is no log yet. Raises CorruptLog, MissingSegment."""
+def read_log(directory: Path, *, read_only: bool = False) -> LogContents | None:
+    """Read all segments; None if there is no log yet. Raises CorruptLog, MissingSegment.
+
+    A ``read_only`` caller does not need a next segment that was made but not yet renamed.
+    """
     numbers = sorted(
         int(match[1]) for name in os.listdir(directory) if (match := SEGMENT_NAME.fullmatch(name))
     )
@@ -82,7 +85,9 @@ def read_log(directory: Path) -> LogContents | None:
             raise CorruptLog(str(path), 0, f"segment {numbers[0] + position} before it is missing")
         replay.read_segment(path, number, last=number == numbers[-1])
     if replay.continued > numbers[-1]:
-        raise MissingSegment(segment_path(directory, replay.continued), replay.continued)
+        path = segment_path(directory, replay.continued)
+        if not (read_only and path.with_name(path.name + TEMPORARY_SUFFIX).exists()):
+            raise MissingSegment(path, replay.continued)
     return replay.contents()
 
 

@@ -14,7 +14,7 @@ from kube_actors.store.group.incarnation import Incarnation, join, new_run_id, r
 from kube_actors.store.group.leader_watch import LeaderWatch, WatchLeader
 from kube_actors.store.group.membership import Change, Membership, Relayed
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
-from kube_actors.store.group.rebuild import CannotRebuild, resolve_member_id, seek_promotion
+from kube_actors.store.group.rebuild import CannotRebuild, LogReplaced, Rebuild, seek_promotion
 from kube_actors.store.group.replica import Replica, ServingReplica
 from kube_actors.store.group.status import describe_member, describe_state
 
@@ -27,6 +27,7 @@ __all__ = [
     "Greeting",
     "Incarnation",
     "LeaderWatch",
+    "LogReplaced",
     "Membership",
     "PeerHandshakes",
     "Peers",
@@ -40,7 +41,7 @@ __all__ = [
     "describe_state",
     "join",
     "new_run_id",
-    "resolve_member_id",
+    "Rebuild",
     "resume",
     "seek_promotion",
     "serve_hash",

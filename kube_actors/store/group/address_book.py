@@ -24,16 +24,22 @@ class AddressBook:
     def address(self, member_id: int) -> Address:
         """Return the address of the member with the ID ``member_id``.
 
-        A joining member knows no addresses until it has the group's state, and rebuilt members are
-        not at their default address. Until then it uses the address that the peer's handshake came
-        from.
+        A member that is new or was away does not know the peers that were added or rebuilt since.
+        Until its log has them, it uses the address that the peer's handshake came from.
         """
-        address = self._registered.get(member_id)
-        if address is not None:
-            return address
-        is_joining = self._replica.roster.identity < 0
-        handshake_source = self._handshake_sources.get(member_id) if is_joining else None
-        return handshake_source or self._replica.config.address(member_id)
+        return (
+            self._registered.get(member_id)
+            or self._handshake_sources.get(member_id)
+            or self._replica.config.address(member_id)
+        )
+
+    @property
+    def unlisted(self) -> list[Address]:
+        """The configured addresses at which this member's log has no member."""
+        config = self._replica.config
+        listed = {self._replica.actor.address, *self._registered.values()}
+        configured = map(config.address, (*range(1, config.members + 1), *config.addresses))
+        return [address for address in dict.fromkeys(configured) if address not in listed]
 
     @property
     def handshake_sources(self) -> tuple[Address, ...]:

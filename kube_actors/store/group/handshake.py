@@ -195,6 +195,11 @@ class PeerHandshakes:
         # During bootstrap only the initial members count, and each must reply to this run.
         for member_id in missing or self._peers.due_for_probe():
             self._replica.actor.tell(self._addresses.address(member_id), self._greeting())
+        is_adrift = self._incarnation.begun and not self._replica.raft.leader
+        if is_adrift and config.comes_round(config.election_ticks, self._peers.ticks):
+            # All the peers in its log may have left, and nobody greets a removed member.
+            for address in self._addresses.unlisted:
+                self._replica.actor.tell(address, self._greeting())
         is_bootstrapping = bool(missing)
         # Warn once, at the first heartbeat after the first election timeout.
         ticks_overdue = self._peers.ticks - config.election_ticks

@@ -1,9 +1,13 @@
 """Membership changes and leader transfer. The leader makes one change at a time, as one log entry.
 
 Any member accepts a request and forwards it to the leader, which alone knows which members respond
-and how far a learner has caught up. A rejected change leaves no trace; a proposed one gets its
-response when it is applied. Nothing is proposed twice, so if the leader dies the client gets
-``OutcomeUnknown`` and the group still has one configuration.
+and how far a learner has caught up. A proposed change gets its response when it is applied. Nothing
+is proposed twice, so if the leader dies the client gets ``OutcomeUnknown`` and the group still has
+one configuration.
+
+Before it changes the voters, the leader appends an empty entry, the barrier, and relies only on the
+members that acknowledge it. Heartbeats would not do: they say nothing of a full or stalled disk,
+and a member that has just stopped still counts as alive.
 """
 
 from collections import deque
@@ -24,7 +28,7 @@ from kube_actors.raft import (
     ProposalDropped,
 )
 from kube_actors.store.group.address_book import AddressBook
-from kube_actors.store.group.guards import check_caught_up, check_majority
+from kube_actors.store.group.guards import LeaderView, VoterChange, check_caught_up, check_change
 from kube_actors.store.group.peers import Peers
 from kube_actors.store.group.replica import Replica
 from kube_actors.store.messages import (
@@ -40,12 +44,13 @@ from kube_actors.store.messages import (
     OutcomeUnknown,
     PromoteMember,
     RemoveMember,
+    RetireMember,
 )
 from kube_actors.store.state import RosterChange, encode_change
 
 _REJECTIONS = (LearnerNotReady, MemberNotFound, MembershipRefused, NoQuorum, OutcomeUnknown)
 
-Change = AddMember | RemoveMember | PromoteMember | MoveLeader
+Change = AddMember | RemoveMember | RetireMember | PromoteMember | MoveLeader
 
 
 @message("store.relayed")
@@ -55,15 +60,26 @@ class Relayed:
     It is forwarded only once: a receiver that is no longer the leader replies ``NotLeader``.
     """
 
-    request: AddMember | RemoveMember | PromoteMember | MoveLeader
+    request: Change
 
 
 @define(eq=False)
 class _PendingRequest:
     request: Change
-    delivery: Delivery
+    delivery: Delivery | None
+    """None for an automatic promotion."""
     relayed: bool
     tick: int
+    barrier: tuple[int, int] = (0, 0)
+    """The barrier entry's term and index."""
+
+    def reply(self, response: object) -> None:
+        if self.delivery is not None:
+            self.delivery.reply(response)
+
+    def fail(self, error: ActorError) -> None:
+        if self.delivery is not None:
+            self.delivery.fail(error)
 
 
 class Membership:
@@ -116,7 +132,7 @@ class Membership:
                 if not self._begin(pending):
                     return
             except ActorError as error:
-                pending.delivery.fail(error)
+                pending.fail(error)
             self._waiting.popleft()
 
     @property
@@ -134,13 +150,13 @@ class Membership:
         cutoff_tick = self._peers.ticks - replica.config.request_timeout_ticks
         while self._waiting and self._waiting[0].tick <= cutoff_tick:
             reason = "another change is not committed yet; nothing was changed"
-            self._waiting.popleft().delivery.fail(MembershipRefused(reason))
+            self._waiting.popleft().fail(MembershipRefused(reason))
         timed_out = [
             index for index, (_, pending) in self._proposed.items() if pending.tick <= cutoff_tick
         ]
         for index in timed_out:
             _, pending = self._proposed.pop(index)
-            pending.delivery.fail(OutcomeUnknown("the change was not committed in time"))
+            pending.fail(OutcomeUnknown("the change was not committed in time"))
 
     def applied(self, entry: Entry) -> None:
         """Handle an applied configuration entry and respond to the client that requested it."""
@@ -149,12 +165,12 @@ class Membership:
         term, pending = self._proposed.pop(entry.index, (0, None))
         if pending is not None:
             if term == entry.term:
-                pending.delivery.reply(roster.members())
+                pending.reply(roster.members())
             else:
                 reason = (
                     "another leader took over before the change was committed; nothing was changed"
                 )
-                pending.delivery.fail(MembershipRefused(reason))
+                pending.fail(MembershipRefused(reason))
         self.check()
 
     def check(self) -> None:
@@ -165,7 +181,7 @@ class Membership:
 
     def _forward(self, pending: _PendingRequest) -> None:
         if pending.relayed:
-            pending.delivery.fail(NotLeader(self._replica.raft.leader))
+            pending.fail(NotLeader(self._replica.raft.leader))
         else:
             self._replica.spawn(self._relay, pending)
 
@@ -176,7 +192,7 @@ class Membership:
         while self._peers.ticks - pending.tick < replica.config.request_timeout_ticks:
             leader = replica.raft.leader
             if not self._peers.has_quorum:
-                pending.delivery.fail(NoQuorum(self._peers.answering, self._peers.voters))
+                pending.fail(NoQuorum(self._peers.answering, self._peers.voters))
                 return
             if leader == replica.number:
                 self._waiting.append(pending)
@@ -190,16 +206,16 @@ class Membership:
                 except (NotLeader, Unreachable, Overloaded):
                     pass
                 except _REJECTIONS as error:
-                    pending.delivery.fail(error.with_traceback(None))
+                    pending.fail(error.with_traceback(None))
                     return
                 except ActorError as error:
-                    pending.delivery.fail(OutcomeUnknown(f"store/{leader}: {error}"))
+                    pending.fail(OutcomeUnknown(f"store/{leader}: {error}"))
                     return
                 else:
-                    pending.delivery.reply(response)
+                    pending.reply(response)
                     return
             await anyio.sleep(replica.config.tick_s)
-        pending.delivery.fail(NotLeader(replica.raft.leader))
+        pending.fail(NotLeader(replica.raft.leader))
 
     # -- at the leader
 
@@ -209,7 +225,7 @@ class Membership:
         return config == self._replica.raft.config_state and not config.voters_outgoing
 
     def _begin(self, pending: _PendingRequest) -> bool:
-        """Propose the change; return False if another must commit first. Raises ActorError."""
+        """Propose the change; return False if it must wait. Raises ActorError."""
         replica = self._replica
         request = pending.request
         if not self._peers.has_quorum:
@@ -225,10 +241,14 @@ class Membership:
             return False
         if isinstance(request, AddMember):
             change, context = self._plan_addition(request)
-        elif isinstance(request, RemoveMember):
-            change, context = self._plan_removal(request)
+        elif not self._is_safe(pending, request):
+            return False
+        elif isinstance(request, RetireMember) and request.dry_run:
+            pending.reply(replica.roster.members())
+            return True
         else:
-            change, context = self._plan_promotion(request)
+            kind = ChangeType.ADD_VOTER if isinstance(request, PromoteMember) else ChangeType.REMOVE
+            change, context = MemberChange(kind, request.id), RosterChange(replica.roster.highest)
         try:
             index = replica.raft.propose_change(
                 ConfigChange((change,), context=encode_change(context))
@@ -274,32 +294,56 @@ class Membership:
         # quorum, and its incarnation must be registered before it counts.
         return MemberChange(ChangeType.ADD_LEARNER, member_id), RosterChange(member_id, info)
 
-    def _plan_removal(self, request: RemoveMember) -> tuple[MemberChange, RosterChange]:
-        roster = self._replica.roster
-        info = roster.info(request.id)
-        if not info.learner:
-            remaining_voters = tuple(voter for voter in roster.config.voters if voter != request.id)
-            check_majority(remaining_voters, self._peers.is_reachable)
-        return MemberChange(ChangeType.REMOVE, request.id), RosterChange(roster.highest)
+    def _is_safe(self, pending: _PendingRequest, request: VoterChange) -> bool:
+        """Apply the safety rule; return False while the barrier is on its way.
+
+        Raises ActorError if the change is unsafe.
+        """
+        raft = self._replica.raft
+        self._check(request)
+        if pending.barrier[0] != raft.term:
+            try:
+                pending.barrier = raft.term, raft.propose(b"")
+            except ProposalDropped:
+                return False
+        try:
+            self._check(request, barrier=pending.barrier[1])
+        except MembershipRefused:
+            # The reason must reach the client before its request times out.
+            if self._peers.ticks - pending.tick < self._replica.config.request_timeout_ticks // 2:
+                return False
+            raise
+        return True
+
+    def _check(self, request: VoterChange, barrier: int = 0) -> None:
+        """Raise ActorError unless a change is safe with the members that hold entry ``barrier``."""
+        raft, roster = self._replica.raft, self._replica.roster
+        if request.id not in roster:
+            raise MemberNotFound(request.id)
+        if isinstance(request, PromoteMember):
+            self._check_learner(request)
+        members = roster.members().members
+        view = LeaderView(
+            voters=roster.config.voters,
+            answering=[one.id for one in members if self._peers.is_reachable(one.id)],
+            caught_up=[one.id for one in members if raft.match_index(one.id) >= barrier],
+            rebuilding=[one.id for one in members if one.learner and one.address],
+        )
+        check_change(view, request)
 
     def _promote_ready_learners(self) -> None:
-        """As leader, propose to promote one caught-up learner that was added to become a voter."""
-        raft, roster = self._replica.raft, self._replica.roster
-        if not raft.is_leader or not roster.to_promote or not self._is_settled():
+        """As leader, queue the promotion of a caught-up learner that was added to be a voter."""
+        if not self._replica.raft.is_leader or self._waiting or not self._is_settled():
             return
-        for member_id in roster.to_promote:
+        for request in map(PromoteMember, self._replica.roster.to_promote):
             # No client is waiting: a rejected promotion is retried at a later tick.
-            with suppress(ActorError, InvalidChange, ProposalDropped):
-                change, context = self._plan_promotion(PromoteMember(member_id))
-                raft.propose_change(ConfigChange((change,), context=encode_change(context)))
+            with suppress(ActorError):
+                self._check(request)
+                self._waiting.append(_PendingRequest(request, None, True, self._peers.ticks))
                 return
 
-    def _plan_promotion(self, request: PromoteMember) -> tuple[MemberChange, RosterChange]:
-        """Return the Raft change and the roster change that make a learner a voter.
-
-        The learner must have registered its disk, respond and be caught up, and a majority of the
-        resulting voters must be reachable. Raises LearnerNotReady or another ActorError if not.
-        """
+    def _check_learner(self, request: PromoteMember) -> None:
+        """Raise ActorError unless a learner has registered its disk, responds and has caught up."""
         replica = self._replica
         roster = replica.roster
         if not roster.info(request.id).learner:
@@ -310,8 +354,6 @@ class Membership:
         if not self._peers.is_reachable(request.id):
             raise LearnerNotReady(request.id, "it does not answer")
         check_caught_up(replica.raft.status(), request.id, replica.config.promote_lag_max)
-        check_majority((*roster.config.voters, request.id), self._peers.is_reachable)
-        return MemberChange(ChangeType.ADD_VOTER, request.id), RosterChange(roster.highest)
 
     def _begin_transfer(self, pending: _PendingRequest, request: MoveLeader) -> None:
         """Start a leader transfer, which ``_finish_transfer`` answers later.
@@ -333,10 +375,10 @@ class Membership:
         replica = self._replica
         assert isinstance(pending.request, MoveLeader)
         if replica.raft.leader == pending.request.target:
-            pending.delivery.reply(self._status())
+            pending.reply(self._status())
             return True
         if self._peers.ticks - pending.tick <= 2 * replica.config.election_ticks:
             return False
         reason = f"store/{pending.request.target} did not take over in time"
-        pending.delivery.fail(MembershipRefused(reason))
+        pending.fail(MembershipRefused(reason))
         return True

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 
 import anyio
 
-from kube_actors.actor import ActorError, Blob, Delivery
+from kube_actors.actor import ActorError, Blob, DeadlineExceeded, Delivery, Overloaded
 from kube_actors.store.backup import encode_saved
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.group import (
@@ -13,20 +13,23 @@ from kube_actors.store.group import (
     Incarnation,
     Peers,
     Replica,
+    ServingReplica,
     serve_hash,
 )
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.writer import Writer
 from kube_actors.store.messages import (
+    CurrentRevision,
     Defragment,
     GetHash,
     GetSnapshot,
     MemberStarted,
     MemberStatus,
+    NoQuorum,
     Proposal,
     SnapshotPart,
 )
-from kube_actors.store.state import Applied, run_cooperatively
+from kube_actors.store.state import run_cooperatively
 
 MaintenanceRequest = Defragment | GetSnapshot | GetHash
 
@@ -94,7 +97,7 @@ class Maintenance:
         elif isinstance(request, Defragment):
             self._replica.spawn(self._defragment, delivery)
         else:
-            self._replica.spawn(send_snapshot, self._replica.applied, self._writer.freeze, delivery)
+            self._replica.spawn(send_snapshot, self._replica, self._writer.freeze, delivery)
 
     async def _defragment(self, delivery: Delivery) -> None:
         await self._writer.save_snapshot_now()
@@ -103,14 +106,24 @@ class Maintenance:
 
 
 async def send_snapshot(
-    applied: Applied, freeze: Callable[[], Awaitable[StateSnapshot]], delivery: Delivery
+    replica: ServingReplica, freeze: Callable[[], Awaitable[StateSnapshot]], delivery: Delivery
 ) -> None:
-    """Stream the current state in the saved-snapshot file format."""
+    """Stream the state as a saved snapshot, which says if it may be behind."""
     writer = delivery.open()
     blocks: list[bytes] = []
+    actor, config = replica.actor, replica.config
     try:
-        applied.state.alarms.check_corrupt()
-        for block in encode_saved(await freeze()):
+        replica.applied.state.alarms.check_corrupt()
+        may_be_behind = False
+        try:
+            # After a linearizable read, this member has applied every acknowledged write.
+            timeout_s = config.request_timeout_ticks * config.tick_s
+            await actor.call(actor.address, CurrentRevision(), timeout_s=timeout_s)
+        except (DeadlineExceeded, NoQuorum, Overloaded):
+            if not replica.applied.index:
+                raise
+            may_be_behind = True
+        for block in encode_saved(await freeze(), may_be_behind=may_be_behind):
             blocks.append(block)
             await anyio.lowlevel.checkpoint()
         remaining = sum(map(len, blocks))

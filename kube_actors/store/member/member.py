@@ -15,6 +15,7 @@ from typing import get_args
 
 import anyio
 from anyio.abc import TaskGroup
+from attrs import evolve
 
 from kube_actors import raft
 from kube_actors.actor import Actor, Delivery, ReadMetrics, log_event
@@ -25,6 +26,7 @@ from kube_actors.store.disk import (
     Disk,
     DiskError,
     HasIdentityStore,
+    IdentityStore,
     Recovered,
     VolatileIdentityStore,
 )
@@ -38,13 +40,13 @@ from kube_actors.store.group import (
     Membership,
     PeerHandshakes,
     Peers,
+    Rebuild,
     Relayed,
     Replica,
     WatchLeader,
     describe_member,
     join,
     new_run_id,
-    resolve_member_id,
     resume,
     seek_promotion,
     signed,
@@ -113,7 +115,19 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     identity_store = (
         disk.identity if isinstance(disk, HasIdentityStore) else VolatileIdentityStore()
     )
-    config = await resolve_member_id(actor, config, identity_store)
+    serve = partial(_serve, actor, config, disk, identity_store)
+    identity = identity_store.load()
+    if identity.replacing or identity.rebuild:
+        await Rebuild(actor, config, identity_store, serve).run()
+    await serve()
+
+
+async def _serve(
+    actor: Actor, config: MemberConfig, disk: Disk, identity_store: IdentityStore
+) -> None:
+    """Run the member on the log that its disk has, under the ID that is stored there."""
+    if member_id := identity_store.load().member:
+        config = evolve(config, member=member_id, joining=True)
     # Shielded: if the open were cancelled halfway, the disk would never be closed.
     with anyio.CancelScope(shield=True):
         recovered = await disk.open()

@@ -55,7 +55,9 @@ from kube_actors.store.messages.cluster import (
     MoveLeader,
     NotLeader,
     PromoteMember,
+    Rebuilding,
     RemoveMember,
+    RetireMember,
     UpdateMember,
 )
 from kube_actors.store.messages.commands import (
@@ -234,6 +236,8 @@ __all__ = [
     "Ranged",
     "Refusal",
     "RemoveMember",
+    "Rebuilding",
+    "RetireMember",
     "Request",
     "Revision",
     "Role",

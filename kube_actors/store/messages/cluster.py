@@ -5,7 +5,7 @@ committed like any write. Semantics follow etcd's
 (https://etcd.io/docs/v3.5/op-guide/runtime-configuration/). Member IDs are never reused.
 """
 
-from kube_actors.actor import ActorError, message
+from kube_actors.actor import ActorError, Unreachable, message
 
 
 @message("store.member_info")
@@ -57,6 +57,25 @@ class RemoveMember:
     """A request to remove a member permanently. The member exits once it learns of its removal."""
 
     id: int
+
+
+@message("store.retire_member")
+class RetireMember:
+    """Remove a member's ID so that the member can be rebuilt under a new one.
+
+    With ``dry_run`` the leader only checks that this is safe now.
+    """
+
+    id: int
+    dry_run: bool = False
+
+
+@message("store.rebuilding")
+class Rebuilding(Unreachable):
+    """The member serves nothing, because it waits for the group to give it a new ID."""
+
+    def __str__(self) -> str:
+        return f"{self.address} is waiting to be rebuilt"
 
 
 @message("store.update_member")

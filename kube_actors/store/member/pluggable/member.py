@@ -204,7 +204,7 @@ class ProtocolMember:
         elif isinstance(message, GetHash):
             self.spawn(serve_hash, self.applied, delivery)
         elif isinstance(message, GetSnapshot):
-            self.spawn(send_snapshot, self.applied, self.applier.freeze, delivery)
+            self.spawn(send_snapshot, self, self.applier.freeze, delivery)
         else:
             text = f"a store on {self._group.protocol.name} does not offer {type(message).__name__}"
             delivery.fail(InvalidRequest(f"{text}: that needs the default store"))

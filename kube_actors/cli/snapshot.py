@@ -1,0 +1,165 @@
+"""``kube-actors store snapshot``: save, inspect and restore backups of the store."""
+
+from collections.abc import Iterable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+from kube_actors.cli.errors import as_failure
+from kube_actors.cli.flags import DIRECTORY, FILE
+from kube_actors.cli.output import echo
+
+if TYPE_CHECKING:
+    from kube_actors.store import SavedSnapshot
+
+_BEHIND = (
+    "may be behind: no majority of the store has confirmed that it has every acknowledged write"
+)
+
+
+@click.group()
+def snapshot() -> None:
+    """Save, inspect and restore snapshots of the store."""
+
+
+@snapshot.command("save")
+@kubeconfig_option
+@click.argument("file", type=FILE)
+@click.option(
+    "--data-dir",
+    type=DIRECTORY,
+    help="Read this directory of a stopped cluster or member, as after the loss of a majority.",
+)
+def save(kubeconfig: Kubeconfig, file: Path, data_dir: Path | None) -> None:
+    """Save the store of a running cluster to FILE, atomically and verified."""
+    from kube_actors.cli.remote import download
+    from kube_actors.serialization import FileKind, is_stream, open_output
+    from kube_actors.store import DiskError, decode_saved
+    from kube_actors.store.backup import SAVED_PATTERN
+
+    kind = FileKind("a saved snapshot", SAVED_PATTERN)
+    with as_failure(DiskError, OSError), open_output(file, kind, private=True) as out:
+        data = b"".join(_salvage(data_dir) if data_dir else download(kubeconfig, "store/snapshot"))
+        saved = decode_saved(data, "the new snapshot")
+        out.write(data)
+        if file.is_file() and not is_stream(file):
+            _protect_backup(file, saved)
+    summary = f"{file}: revision {saved.revision}, {saved.keys} keys, {saved.size_bytes} bytes"
+    echo(summary, err=is_stream(file))
+    _warn_if_behind(file, saved)
+
+
+def _salvage(data_dir: Path) -> Iterable[bytes]:
+    from kube_actors.store.backup import salvage_snapshot
+
+    blocks, notes = salvage_snapshot(data_dir)
+    echo(*notes, err=True)
+    return blocks
+
+
+def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
+    """Refuse to replace a backup by a doubtful one, and keep a copy of one that is newer."""
+    from kube_actors.serialization import ANY_FILE, write_output
+    from kube_actors.store import CorruptLog, NewerFormat, decode_saved
+
+    data = file.read_bytes()
+    try:
+        old = decode_saved(data, str(file))
+    except NewerFormat:
+        raise
+    except CorruptLog:
+        return
+    if new.may_be_behind and not new.includes(old):
+        raise click.ClickException(
+            f"{file} (revision {old.revision}) was not replaced, because the new snapshot "
+            f"(revision {new.revision}) {_BEHIND}; save it under another name"
+        )
+    if old.revision > new.revision:
+        copy = file.with_name(f"{file.name}.{old.sha256[:12]}")
+        write_output(copy, data, ANY_FILE, private=True)
+        echo(
+            f"warning: {file} had the later revision {old.revision}, and is kept as {copy}",
+            err=True,
+        )
+
+
+def _warn_if_behind(file: Path, saved: "SavedSnapshot") -> None:
+    if saved.may_be_behind:
+        echo(f"warning: {file} {_BEHIND}", err=True)
+
+
+@snapshot.command("status")
+@click.argument("file", type=FILE)
+def status(file: Path) -> None:
+    """Verify FILE and summarize its contents."""
+    saved = _read(file)
+    echo(f"revision      {saved.revision}")
+    echo(f"compacted to  {saved.compact_revision}")
+    echo(f"keys          {saved.keys}")
+    echo(f"leases        {saved.leases}")
+    echo(f"bytes         {saved.size_bytes}")
+    echo(f"sha256        {saved.sha256}")
+
+
+@snapshot.command("restore")
+@click.argument("file", type=FILE)
+@click.option(
+    "--data-dir",
+    required=True,
+    type=DIRECTORY,
+    help="The new data directory.",
+)
+@click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
+@click.option("--token", default="", help="Distinguishes clusters restored from the same file.")
+@click.option(
+    "--bump-revision", default=0, metavar="N", help="Raise the revision by N over that in FILE."
+)
+@click.option(
+    "--mark-compacted",
+    is_flag=True,
+    help="Compact all history, so that clients with old revisions relist.",
+)
+@click.option(
+    "--one",
+    "alone",
+    is_flag=True,
+    help="Make the directory of one `master` process; repeat it, with the same options, for each.",
+)
+def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
+    """Create a new cluster's data directory from FILE; start it with `up --data-dir`.
+
+    With --one, create the directory of just one master of a multi-process cluster.
+    """
+    import anyio
+
+    from kube_actors.cluster import restoring_store
+    from kube_actors.store import DiskError, restore_directories
+
+    saved = _read(file)
+    if masters not in (1, 3, 5):
+        raise click.UsageError(f"a cluster must have 1, 3 or 5 masters, not {masters}")
+    with as_failure(DiskError, OSError, ValueError), restoring_store(data_dir, masters) as store:
+        anyio.run(partial(restore_directories, saved, store, masters, **options))
+    revision = saved.revision + options["bump_revision"]
+    whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
+    echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")
+
+
+def _read(file: Path) -> "SavedSnapshot":
+    from kube_actors.store import CorruptLog, NewerFormat, decode_saved
+
+    try:
+        saved = decode_saved(file.read_bytes(), str(file))
+    except NewerFormat as error:
+        raise click.ClickException(str(error)) from None
+    except CorruptLog as error:
+        raise click.ClickException(
+            f"{error}; use another file: save one with `kube-actors store snapshot save`"
+        ) from None
+    except OSError as error:
+        raise click.ClickException(f"cannot read {file}: {error.strerror}") from None
+    _warn_if_behind(file, saved)
+    return saved

@@ -1,0 +1,87 @@
+"""Saves a snapshot from the files of stopped members: the way back from a lost majority.
+
+The whole log is applied, not only the part that the member knew to be committed, because a write is
+acknowledged before the followers learn that. So the snapshot may include a write whose client got
+no answer. The files are only read.
+"""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from kube_actors.raft import ConfigState, EntryType, SnapshotMetadata
+from kube_actors.store.backup.directories import NotAMember, setting_of
+from kube_actors.store.backup.snapshot_file import encode_saved
+from kube_actors.store.disk import (
+    CorruptLog,
+    NewerFormat,
+    Recovered,
+    StateSnapshot,
+    lock_directory,
+    read_directory,
+    unlock_directory,
+)
+from kube_actors.store.messages import decode_batch
+from kube_actors.store.state import Applied, State
+
+
+def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
+    """Return the blocks of a saved snapshot, and notes on the logs that were used and left out.
+
+    Args:
+        directory: A member's directory, or a data directory. Of several members, the one whose log
+            would win an election is taken.
+
+    Raises:
+        DiskError: A member is running, or none has a readable log.
+    """
+    patterns = ("log-*.seg", "store/log-*.seg", "[0-9]/log-*.seg", "store/[0-9]/log-*.seg")
+    members = sorted({log.parent for pattern in patterns for log in directory.glob(pattern)})
+    logs: dict[Path, Recovered] = {}
+    notes: list[str] = []
+    for member in members:
+        if setting_of(member, "protocol"):
+            raise NotAMember(f"{member} belongs to a store on a protocol: save it while it runs")
+        try:
+            logs[member] = _read_locked(member)
+        except NewerFormat:
+            raise
+        except (CorruptLog, OSError) as error:
+            notes.append(f"cannot read {member}: {error}")
+    best = max(logs, key=lambda member: _last_entry(logs[member]), default=None)
+    if best is None or _last_entry(logs[best]) == (0, 0):
+        remedy = "give a --data-dir of `up` or `master`, or a damaged-N directory of a rebuild"
+        raise NotAMember("; ".join((f"{directory} holds no member's log: {remedy}", *notes)))
+    # The initial members are in no entry.
+    founders = setting_of(best, "masters")
+    snapshot = _replayed(logs[best], int(founders) if founders.isdecimal() else 0)
+    return encode_saved(snapshot, may_be_behind=True), [*notes, f"read the log in {best}"]
+
+
+def _read_locked(member: Path) -> Recovered:
+    with ExitStack() as stack:
+        if (member / "lock").exists():
+            with suppress(OSError):  # A copy on a read-only medium.
+                stack.callback(unlock_directory, lock_directory(member))
+        return read_directory(member)
+
+
+def _last_entry(log: Recovered) -> tuple[int, int]:
+    """Return the term and index by which Raft compares logs."""
+    last = log.entries[-1] if log.entries else log.snapshot and log.snapshot.metadata
+    return (last.term, last.index) if last else (0, 0)
+
+
+def _replayed(log: Recovered, founders: int) -> StateSnapshot:
+    applied = Applied(ConfigState(tuple(range(1, founders + 1))))
+    if log.snapshot is not None:
+        applied.replace(State.restore(log.snapshot.state), log.snapshot.metadata)
+    state = applied.state
+    for entry in log.entries:
+        if entry.type is EntryType.CONFIG:
+            state.roster.apply(entry)
+        elif entry.data:
+            for command in decode_batch(entry.data).commands:
+                state.apply(command)
+    term, index = _last_entry(log)
+    return StateSnapshot(SnapshotMetadata(index, term, state.roster.config), state.freeze())
