@@ -46,6 +46,7 @@ from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.simulated import EPOCH_S, simulating
 from kube_actors.cluster.spawning import SpawnedActor
+from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.faults import FaultRule
 from kube_actors.node.images import Image, PythonImage
 
@@ -78,6 +79,7 @@ __all__ = [
     "PythonImage",
     "RuntimeName",
     "SpawnedActor",
+    "StoreAdministration",
     "Timings",
     "UnknownTarget",
     "claim_block",

@@ -103,6 +103,7 @@ from kube_actors.faults.links import LinkEnd, covers, link_between
 from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, KillOperator, TimeTravel
 from kube_actors.faults.protocols import (
     AddMember,
+    Administer,
     ClockJump,
     ClockReset,
     ClockStop,
@@ -147,6 +148,7 @@ from kube_actors.faults.selectors import Selector, Target, UnknownTarget, parse_
 
 __all__ = [
     "AddMember",
+    "Administer",
     "ApiChaos",
     "ApiFault",
     "ApiFaults",

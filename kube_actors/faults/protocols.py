@@ -1,7 +1,8 @@
 """Faults and operations that only the simulations and the lab inject."""
 
 import errno
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import ClassVar
 
 from attrs import field
 
@@ -10,6 +11,7 @@ from kube_actors.faults.builtin import LinkFault, RandomLinkFault
 from kube_actors.faults.catalogue import F, Fault, TargetedFault, about, register
 from kube_actors.faults.effect import Effect
 from kube_actors.links import LinkQuality, Stragglers
+from kube_actors.serialization import Malformed
 
 
 def _register(name: str, *systems: str, lasting: bool = True) -> Callable[[type[F]], type[F]]:
@@ -227,6 +229,34 @@ class Defragment(TargetedFault):
 @frozen
 class SaveSnapshot(TargetedFault):
     """Save a snapshot from a member, and compare it with the history."""
+
+
+_ETCD_VERBS = ("add", "remove", "promote", "update", "move-leader", "defrag", "disarm", "snapshot")
+
+
+@_register("administer", "store-sim", "cluster-sim", lasting=False)
+@frozen
+class Administer(TargetedFault):
+    """Run an administrator's command on a store member, whether or not that is safe."""
+
+    VERBS: ClassVar[Mapping[str, tuple[str, ...]]] = {
+        "cli": (*_ETCD_VERBS, "rebuild"),
+        "etcd": _ETCD_VERBS,
+        "python": ("snapshot", "rebuild"),
+    }
+    """The commands that each API has."""
+
+    verb: str = field(default="snapshot", metadata=about(f"One of {', '.join(VERBS['cli'])}."))
+    api: str = field(default="cli", metadata=about("The entry point: cli, etcd or python."))
+    endpoint: int = field(default=1, metadata=about("The member that serves the etcd API.", 1))
+
+    def __attrs_post_init__(self) -> None:
+        TargetedFault.__attrs_post_init__(self)
+        if self.api not in self.VERBS:
+            raise Malformed("api", f"must be one of {', '.join(self.VERBS)}, not {self.api!r}")
+        if self.verb not in self.VERBS[self.api]:
+            verbs = ", ".join(self.VERBS[self.api])
+            raise Malformed("verb", f"must be one of {verbs} for {self.api}, not {self.verb!r}")
 
 
 @_register("power-loss", "raft-sim", "lab")

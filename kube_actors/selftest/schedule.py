@@ -80,7 +80,7 @@ def check_fault(simulation: str, names: Collection[str], fault: kinds.Fault) -> 
         raise kinds.UnsupportedFault(f"{system} does not support position")
     group = "clock" if isinstance(fault, kinds.ClockReset) else fault.spec.group
     prefixes_by_group = {"disk": ("master/", "store/"), "clock": ("master/", "node/"), "pod": ()}
-    prefixes = prefixes_by_group.get(group, "")
+    prefixes = "store/" if isinstance(fault, kinds.Administer) else prefixes_by_group.get(group, "")
     targets = [
         kinds.Target(name)
         for name in names

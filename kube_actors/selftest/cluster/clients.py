@@ -30,6 +30,7 @@ class Acknowledged:
         self._violations = violations
         self._waiting: list[tuple[int, str, str, str]] = []
         self.count = 0
+        self.newest_revision = 0
 
     def note(self, client_name: str, resource: str, answer: Object) -> None:
         """Record the response to a write."""
@@ -39,6 +40,7 @@ class Acknowledged:
             key = f"/registry/{resource}/{meta.get('namespace') or '-'}/{meta['name']}"
             self._waiting.append((int(revision), key, meta["uid"], client_name))
             self.count += 1
+            self.newest_revision = max(self.newest_revision, int(revision))
 
     def settle(self, *, final: bool = False) -> None:
         """Check the responses whose revisions are in the store's history; with ``final``, all."""

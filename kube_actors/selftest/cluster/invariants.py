@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from kube_actors.selftest.harness import ADMINISTRATION_INVARIANTS
+
 INVARIANTS: Final[dict[str, str]] = {
     "pod-bound-once": "A pod that has been given to a node is never given to another one.",
     "rollout-availability": (
@@ -54,6 +56,7 @@ INVARIANTS: Final[dict[str, str]] = {
     "dependents-stay": "The garbage collector takes nothing whose owner lives.",
     "controllers-converge": "When the faults stop, every controller reaches what was asked.",
     "store-heals": "When the faults stop, the store serves a fresh write and a fresh read.",
+    **ADMINISTRATION_INVARIANTS,
     "time-passes": "What happens at one moment comes to an end.",
     "expectation": "What a test expects of its own part comes true when the faults stop.",
     "crash": "No part of a run raises an unexpected exception.",

@@ -16,7 +16,7 @@ from kube_actors.invariants import Violations
 from kube_actors.selftest.cluster.checkers import WatchChecker, unfinished
 from kube_actors.selftest.cluster.clients import register
 from kube_actors.selftest.cluster.history import History
-from kube_actors.selftest.harness import differing_hashes
+from kube_actors.selftest.harness import Administrator, differing_hashes
 from kube_actors.store.messages import GetStatus, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
 
@@ -31,6 +31,7 @@ _Expectations = Sequence[Callable[[], Awaitable[None]]]
 class RecoveryState(Protocol):
     """A cluster simulation after its faults; ``dead`` names the machines that stay down."""
 
+    administrator: Administrator
     history: History
     violations: Violations
     watches: list[WatchChecker]
@@ -57,7 +58,7 @@ async def recover(
         watches need only reach the revision of the previous poll.
         """
         nonlocal probes_done, target_revision
-        missing = []
+        missing = await state.administrator.membership_problems(client.actor)
         if probes_done < 2:
             try:
                 await client.apply(register(f"fresh-{probes_done}", probes_done))
@@ -79,16 +80,22 @@ async def recover(
         state.violations.report(invariant, text)
     state.settle(final=True)
     await _check_steps(state, client.actor)
-    members = state.surviving_masters
+    members = _members(state)
     if text := await differing_hashes(client.actor, members, state.history.revision):
         state.violations.report("store-members-equal", text)
+    await state.administrator.save_last_snapshot(client.actor)
+
+
+def _members(state: RecoveryState) -> list[int]:
+    """Return the masters whose store members must serve: those neither dead nor removed."""
+    return [each for each in state.surviving_masters if each not in state.administrator.removed]
 
 
 def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tuple[str, str]]:
     """Describe what has not converged, ignoring changes after revision ``target_revision``."""
     dead_nodes = tuple(name.removeprefix("node/") for name in state.dead)
     problems = unfinished(state.history, dead_nodes)
-    for member in state.surviving_masters:
+    for member in _members(state):
         applied = state.history.applied.get(member, 0)
         if applied < target_revision:
             text = f"store/{member} is at revision {applied} of {target_revision}"
@@ -117,7 +124,7 @@ async def _unmet_expectations(expected: _Expectations) -> list[tuple[str, str]]:
 
 async def _check_steps(state: RecoveryState, actor: Actor) -> None:
     """Check ``steps-bounded``, using each member's own maximum since its start."""
-    for member in state.surviving_masters:
+    for member in _members(state):
         try:
             status: MemberStatus = await actor.call(f"store/{member}", GetStatus(), timeout_s=5)
         except ActorError:

@@ -27,7 +27,7 @@ from kube_actors.selftest.cluster.workloads import (
     run_anti_affinity_pods,
     write_and_delete_range,
 )
-from kube_actors.selftest.harness import NETWORK_PATTERNS
+from kube_actors.selftest.harness import NETWORK_PATTERNS, PROCESS_PATTERNS
 from kube_actors.selftest.scenario import Run, register
 
 
@@ -100,6 +100,9 @@ READ_ONLY = Plan(
     shape=Shape(nodes=2, faults_s=30.0, majority_losses=2, verbs=("kill", "pause", "crash")),
     read_only_probe=True,
 )
+# No fault destroys data here, because the fault budget counts masters and not voters.
+_TRANSIENT = (*PROCESS_PATTERNS, *NETWORK_PATTERNS, "disk-slow", "disk-full")
+ADMINISTERED = Plan(shape=Shape(nodes=1, faults_s=12.0, verbs=_TRANSIENT, administered=True))
 
 for _scenario in (
     ClusterScenario("cluster", "a whole cluster, every fault, users of every kind", GENERAL),
@@ -115,6 +118,7 @@ for _scenario in (
     ClusterScenario("cluster-large", "one request touches very many keys, every fault", LARGE),
     ClusterScenario("cluster-full", "the store runs out of room at times, every fault", FULL),
     ClusterScenario("cluster-kinds", "custom kinds come and go, every fault", KINDS),
+    ClusterScenario("cluster-admin", "an impatient administrator, under faults", ADMINISTERED),
     ClusterScenario("cluster-network", "links alone are at fault", NETWORK),
     ClusterScenario(
         "cluster-readonly",

@@ -38,6 +38,7 @@ from kube_actors.selftest.cluster.clients import (
     watch_forever,
 )
 from kube_actors.selftest.cluster.coverage_points import COVERAGE_POINTS
+from kube_actors.selftest.cluster.entry_points import ClusterEntryPoints
 from kube_actors.selftest.cluster.faults import (
     ClockHistory,
     ClusterInjector,
@@ -51,7 +52,7 @@ from kube_actors.selftest.cluster.observers import observing
 from kube_actors.selftest.cluster.read_only import probe
 from kube_actors.selftest.cluster.small_limits import small_limits
 from kube_actors.selftest.cluster.workload import PODS_MAX, Workload
-from kube_actors.selftest.harness import ActorSimulation, SimulatedDisk
+from kube_actors.selftest.harness import ActorSimulation, Administrator, SimulatedDisk
 from kube_actors.selftest.schedule import check_fault, check_schedule, entries_of
 from kube_actors.simulation import determinism
 
@@ -185,12 +186,10 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     def run(self) -> None:
         """Run once. An exception inside the run becomes the violation ``crash``."""
-        with (
-            self._monitored(),
-            small_limits(self.seed),
-            observing(self.history, self._must_be_silent),
-        ):
-            self.execute()
+        with self._monitored():
+            with small_limits(self.seed), observing(self.history, self._must_be_silent):
+                self.execute()
+            self._check_backups(self.history)
         self._check_registers(CHECK_STEPS_MAX)
 
     def fork(
@@ -272,8 +271,21 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
                 lambda v: self.violations.report(v.invariant, v.text, object=v.object)
             )
         self.clocks.follow(self.cluster)
+        self.administrator = Administrator(
+            ClusterEntryPoints(self.cluster, self._disks),
+            self.system,
+            self.tasks,
+            self.network,
+            self.violations,
+            lambda: self.acknowledged.newest_revision,
+        )
         self._injector = self.injector = ClusterInjector(
-            self.cluster, self.network, self._disks, self._entries, self.plan.shape.faults_s
+            self.cluster,
+            self.network,
+            self._disks,
+            self._entries,
+            self.plan.shape.faults_s,
+            self.administrator,
         )
         self.tasks.start_soon(self._check_periodically, CHECK_S, COLLECT_TURNS)
         self.tasks.start_soon(self._await_fork, self.injector)
@@ -285,6 +297,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
     async def recover(self) -> None:
         """Heal every fault but the permanent ones, and wait for convergence."""
         await self.injector.heal()
+        await self.administrator.wait()
         self.dead = self.injector.dead
         async with self.client("client/liveness") as client:
             expected = [partial(expectation, self) for expectation in self.plan.expectations]

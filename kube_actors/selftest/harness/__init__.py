@@ -1,9 +1,16 @@
 """The harness that the store and cluster simulations share. It imports neither of them.
 
 It has their base classes and fault patterns, a logging network, a faulty disk with its
-mutants, a crash monitor and the store's coverage points.
+mutants, a crash monitor, the impatient administrator and the store's coverage points.
 """
 
+from kube_actors.selftest.harness.administrator import (
+    ADMINISTRATION_INVARIANTS,
+    COMMAND_S,
+    Administrator,
+    Response,
+)
+from kube_actors.selftest.harness.commands import draw_commands
 from kube_actors.selftest.harness.disk import DiskOperation, SimulatedDisk
 from kube_actors.selftest.harness.disk_bugs import (
     drops_synced_writes,
@@ -36,8 +43,11 @@ from kube_actors.selftest.harness.simulator import ActorSimulation
 from kube_actors.selftest.harness.store_coverage import STORE_COVERAGE_POINTS
 
 __all__ = [
+    "ADMINISTRATION_INVARIANTS",
     "ActiveFault",
     "ActorSimulation",
+    "Administrator",
+    "COMMAND_S",
     "DAMAGING",
     "DISK_PATTERNS",
     "DiskOperation",
@@ -49,12 +59,14 @@ __all__ = [
     "PROCESS_PATTERNS",
     "Pattern",
     "ReportedHistory",
+    "Response",
     "STORE_COVERAGE_POINTS",
     "ScheduleInjector",
     "SimulatedDisk",
     "damage_disk",
     "describe_events",
     "differing_hashes",
+    "draw_commands",
     "drops_synced_writes",
     "lane_of",
     "opens_corrupt_log",

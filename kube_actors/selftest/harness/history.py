@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 
 from kube_actors.invariants import Violations
-from kube_actors.store import Event
+from kube_actors.store import Event, EventType, KeyValue
 
 FIRST_REVISION = 1
 """The revision of an empty store, as in etcd."""
@@ -45,6 +45,15 @@ class ReportedHistory(ABC):
     def begins(self, slot: int, revision: int = FIRST_REVISION) -> None:
         """Note that a member starts from a revision, and applies the later ones again."""
         self.applied[slot] = revision
+
+    def keys_at(self, revision: int) -> dict[bytes, KeyValue]:
+        """Return every key that existed at a revision."""
+        newest = {
+            event.kv.key: event
+            for earlier in range(revision + 1)
+            for event in self.events.get(earlier, ())
+        }
+        return {key: event.kv for key, event in newest.items() if event.type is EventType.PUT}
 
     @abstractmethod
     def _append(self, revision: int) -> None:

@@ -15,7 +15,10 @@ from kube_actors.checkers.linearizability import CasRegister, Verdict, check, ex
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation, Violations
 from kube_actors.selftest.coverage import Coverage, CoveragePoints
+from kube_actors.selftest.harness.administrator import Administrator
+from kube_actors.selftest.harness.backups import check_restore
 from kube_actors.selftest.harness.crashes import unexpected_crash
+from kube_actors.selftest.harness.history import ReportedHistory
 from kube_actors.selftest.harness.injector import ScheduleInjector
 from kube_actors.selftest.harness.network_log import LoggedNetwork
 from kube_actors.selftest.scenario import Run, failures_as_findings
@@ -27,6 +30,8 @@ class ActorSimulation(ABC):
 
     The run ends early when one of the invariants named in ``until`` is violated.
     """
+
+    administrator: Administrator
 
     breaches = OldAttribute()
     chaos = OldAttribute()
@@ -114,6 +119,14 @@ class ActorSimulation(ABC):
             self.violations.report("registers-linearizable", explain(result, CasRegister()))
         elif result.verdict is Verdict.UNDECIDED:
             self._checked.discard("registers-linearizable")
+
+    def _check_backups(self, history: ReportedHistory) -> None:
+        """Check ``snapshot-restores``, unless a violation may have left the history incomplete."""
+        backups = [] if self.violations.first else self.administrator.backups
+        for backup in backups:
+            check_restore(backup, history)
+        if not backups:
+            self._checked.discard("snapshot-restores")
 
     def _evidence(self) -> Evidence:
         evidence = Evidence(withheld=len(self.withheld), checked=self._checked)

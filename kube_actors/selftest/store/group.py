@@ -110,9 +110,14 @@ class StoreGroup:
         """Discard a member's log and replicate it again, as ``store rebuild`` does."""
         self.kill(slot)
         await anyio.sleep(POWER_OFF_S)
+        self.discard_log(slot)
+        self.revive(slot)
+
+    def discard_log(self, slot: MemberSlot) -> None:
+        """Kill a member, and have it rejoin under a new ID at its next start."""
+        self.kill(slot)
         slot.disk.keep(Identity(replacing=slot.member))
         slot.error_text = ""
-        self.revive(slot)
 
     async def settle(self, slot: MemberSlot, number: int) -> None:
         """Start a newly added member in a slot, with an empty disk."""

@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from kube_actors.selftest.harness import ADMINISTRATION_INVARIANTS
+
 INVARIANTS: Final[dict[str, str]] = {
     "history-whole": "Revisions follow one another, and every member has the same.",
     "write-kept": "What was acknowledged stands in the history at the revision that was said.",
@@ -28,6 +30,7 @@ INVARIANTS: Final[dict[str, str]] = {
     ),
     "files-faithful": "Real files give back what was synced, wherever their segments end.",
     "store-heals": "When the faults stop, every member serves a fresh write and a fresh read.",
+    **ADMINISTRATION_INVARIANTS,
     "time-passes": "What happens at one moment comes to an end.",
     "crash": "No part of a run raises an unexpected exception.",
 }

@@ -9,7 +9,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.invariants import Violations
-from kube_actors.selftest.harness import differing_hashes
+from kube_actors.selftest.harness import Administrator, differing_hashes
 from kube_actors.selftest.store.checkers import LeaseChecker, WatchChecker
 from kube_actors.selftest.store.faults import StoreInjector
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
@@ -25,6 +25,7 @@ RESPONSE_S = 2.0
 class RecoveryState(Protocol):
     """The state of a store simulation after its faults have stopped."""
 
+    administrator: Administrator
     group: StoreGroup
     operator: Operator
     injector: StoreInjector
@@ -45,8 +46,8 @@ async def recover(state: RecoveryState) -> None:
     while problems and anyio.current_time() < deadline_s:
         await anyio.sleep(POLL_S)
         await state.injector.rebuild_damaged()
-        problems = []
-        for slot in state.group.occupied:
+        problems = await state.administrator.membership_problems(state.operator.actor)
+        for slot in _members(state):
             if slot.at not in probed_slots:
                 error_text = await _probe_member(state, slot)
                 if error_text:
@@ -59,6 +60,12 @@ async def recover(state: RecoveryState) -> None:
         state.violations.report(invariant, f"after {TIMEOUT_S:g} s without faults: {text}")
     state.settle(final=True)
     await _compare_members(state)
+    await state.administrator.save_last_snapshot(state.operator.actor)
+
+
+def _members(state: RecoveryState) -> list[MemberSlot]:
+    """Return the slots that must serve: all but those whose members were removed."""
+    return [slot for slot in state.group.occupied if slot.at not in state.administrator.removed]
 
 
 async def _probe_member(state: RecoveryState, slot: MemberSlot) -> str:
@@ -84,7 +91,7 @@ def _lag_problems(state: RecoveryState) -> list[tuple[str, str]]:
     """Describe the watchers that are behind and the leases that have not expired."""
     history = state.history
     problems = []
-    for slot in state.group.occupied:
+    for slot in _members(state):
         applied = history.applied.get(slot.at, 0)
         if applied < history.revision:
             text = f"{slot.address} is at revision {applied} of {history.revision}"
@@ -101,7 +108,7 @@ def _lag_problems(state: RecoveryState) -> list[tuple[str, str]]:
 async def _compare_members(state: RecoveryState) -> None:
     """Check ``members-equal``, including the saved snapshots."""
     revision = state.history.revision
-    members = [slot.at for slot in state.group.occupied]
+    members = [slot.at for slot in _members(state)]
     if text := await differing_hashes(state.operator.actor, members, revision):
         state.violations.report("members-equal", text)
     for address, saved in state.operator.saved:

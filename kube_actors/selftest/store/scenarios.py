@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
 from kube_actors.faults import Schedule, supported_faults
+from kube_actors.selftest.harness import draw_commands
 from kube_actors.selftest.scenario import Run, SwarmScenario, register
 from kube_actors.selftest.schedule import check_fault, check_schedule
 from kube_actors.selftest.store.faults import (
@@ -21,7 +22,13 @@ from kube_actors.selftest.store.faults import (
     draw_schedule,
 )
 from kube_actors.selftest.store.simulator import StoreSimulation
-from kube_actors.selftest.store.swarm import SwarmConfig, draw, draw_crowded, draw_membership
+from kube_actors.selftest.store.swarm import (
+    SwarmConfig,
+    draw,
+    draw_administered,
+    draw_crowded,
+    draw_membership,
+)
 
 DrawSchedule = Callable[[Random, SwarmConfig], Schedule]
 
@@ -58,6 +65,18 @@ def of(*patterns: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
     return partial(draw_schedule, patterns=patterns, share=share, turns=turns)
 
 
+_BUSY_S: Final = 8.0
+_EVIDENT_PATTERNS: Final = (*NETWORK, *PROCESS, "compact", "disk-slow", "disk-full", "disk-lost")
+"""Not the damage that a member finds only later: no leader can allow for that in a change."""
+
+
+def _commands_under_faults(random: Random, swarm: SwarmConfig) -> Schedule:
+    busy_s = min(swarm.faults_s, _BUSY_S)
+    faults = draw_schedule(random, evolve(swarm, faults_s=busy_s), _EVIDENT_PATTERNS, share=0.2)
+    commands = draw_commands(random, swarm.members, len(swarm.slots), busy_s, swarm.faults_s)
+    return Schedule([*faults.entries, *commands])
+
+
 _GENERAL_PATTERNS: Final[Sequence[str]] = (*NETWORK, *PROCESS, *OPERATIONS)
 
 GENERAL: Final = StoreScenario(
@@ -84,6 +103,12 @@ DISKS_ONLY: Final = StoreScenario(
     draw,
     of(*DISKS, "power-cut", "kill", "isolate", share=0.5),
 )
+ADMINISTERED: Final = StoreScenario(
+    "store-admin",
+    "an impatient administrator: any command, twice, at once and under faults",
+    draw_administered,
+    _commands_under_faults,
+)
 ON_TRIO: Final = evolve(
     GENERAL,
     name="store-trio",
@@ -91,5 +116,5 @@ ON_TRIO: Final = evolve(
     backend="trio",
 )
 
-for _scenario in (GENERAL, CROWDED, MEMBERS_ONLY, DISKS_ONLY, ON_TRIO):
+for _scenario in (GENERAL, CROWDED, MEMBERS_ONLY, DISKS_ONLY, ADMINISTERED, ON_TRIO):
     register(_scenario)

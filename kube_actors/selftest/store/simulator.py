@@ -18,6 +18,7 @@ from kube_actors.selftest.harness import (
     FIRST_REVISION,
     STORE_COVERAGE_POINTS,
     ActorSimulation,
+    Administrator,
     SimulatedDisk,
 )
 from kube_actors.selftest.schedule import entries_of
@@ -29,6 +30,7 @@ from kube_actors.selftest.store.checkers import (
     WriteOnceChecker,
     differs_in_files,
 )
+from kube_actors.selftest.store.entry_points import StoreEntryPoints
 from kube_actors.selftest.store.faults import StoreInjector, spares
 from kube_actors.selftest.store.group import MemberSlot, StoreGroup
 from kube_actors.selftest.store.history import History
@@ -92,6 +94,7 @@ class StoreSimulation(ActorSimulation):
         with self._monitored(), captured_logs(self.logged):
             determinism.run(self._main, backend=self.backend, seed=self.seed)
             self._check_files()
+            self._check_backups(self.history)
         self._check_registers(LINEARIZABILITY_STEPS_MAX)
 
     def _damaged(self) -> tuple[int, ...]:
@@ -137,7 +140,17 @@ class StoreSimulation(ActorSimulation):
             self.operator = Operator(
                 actor, self.group, self.history, background, spares, self.requests.note_compaction
             )
-            self.injector = StoreInjector(self.group, self.network, self.operator, self._entries)
+            self.administrator = Administrator(
+                StoreEntryPoints(self.group, self._discard_log),
+                system,
+                background,
+                self.network,
+                self.violations,
+                lambda: self.responses.floor,
+            )
+            self.injector = StoreInjector(
+                self.group, self.network, self.operator, self.administrator, self._entries
+            )
             self._injector = self.injector
             for slot_id in self.swarm.slots:
                 background.start_soon(self._observe, system, self.group.slots[slot_id])
@@ -149,9 +162,13 @@ class StoreSimulation(ActorSimulation):
                 users.cancel_scope.cancel()
             await self.injector.heal()
             self.leases.healed_s = self._now_s()
+            await self.administrator.wait()
             await recover(self)
             self.network.stop_recording()
             background.cancel_scope.cancel()
+
+    async def _discard_log(self, place: int) -> int:
+        return await self.injector.discard_log(place)
 
     def _start_clients(self, system: ActorSystem, background: TaskGroup, users: TaskGroup) -> None:
         """Start the workload's clients."""

@@ -10,6 +10,11 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
+from kube_actors.selftest.harness import COMMAND_S
+
+_LONG_SHARE = 0.04
+"""The share of runs whose outages outlast a command's time limit. They cost several others."""
+
 
 @frozen(kw_only=True)
 class SwarmConfig:
@@ -89,6 +94,15 @@ def draw_crowded(random: Random) -> SwarmConfig:
         "watchers_max": random.choice((8, 10_000)),
     }
     return evolve(swarm, limits={**swarm.limits, **size_limits})
+
+
+def draw_administered(random: Random) -> SwarmConfig:
+    """Draw a group with spare member slots and a light workload."""
+    members = random.choice((3, 3, 5))
+    swarm = evolve(draw(random), members=members, spare=2, users=2, watchers=1, think_s=0.2)
+    if random.random() < _LONG_SHARE:
+        return evolve(swarm, members=3, spare=0, faults_s=COMMAND_S + 10, think_s=3.0, holders=0)
+    return swarm
 
 
 def draw_membership(random: Random) -> SwarmConfig:

@@ -19,6 +19,7 @@ from kube_actors.selftest.harness import (
     PERMANENT_PATTERNS,
     PROCESS_PATTERNS,
     Pattern,
+    draw_commands,
 )
 
 PATTERNS: Final = {
@@ -49,6 +50,7 @@ class Shape:
     """The cluster size, duration and patterns (``verbs``) for which a schedule is generated.
 
     ``majority_losses`` is how often a majority of the masters is powered off for a while.
+    ``administered`` adds the commands of an impatient administrator.
     """
 
     masters: int = 3
@@ -56,6 +58,7 @@ class Shape:
     faults_s: float = 30.0
     majority_losses: int = 0
     verbs: tuple[str, ...] = tuple(PATTERNS)
+    administered: bool = False
 
     @property
     def machines(self) -> tuple[str, ...]:
@@ -114,6 +117,10 @@ def draw_schedule(seed: int, shape: Shape) -> Schedule:
     faults.extend(_majority_losses(random, shape))
     if "dead" in shape.verbs:
         faults.extend(_permanent_faults(random, shape))
+    if shape.administered:
+        faults += draw_commands(
+            random, shape.masters, shape.masters, shape.faults_s, shape.faults_s
+        )
     return Schedule(one_drift_at_a_time(faults)).until(shape.faults_s)
 
 

@@ -16,6 +16,7 @@ from kube_actors.faults import Entry
 from kube_actors.selftest.harness import (
     DAMAGING,
     ActiveFault,
+    Administrator,
     LoggedNetwork,
     ScheduleInjector,
     SimulatedDisk,
@@ -36,11 +37,13 @@ class ClusterInjector(ScheduleInjector):
         disks: Mapping[int, SimulatedDisk],
         schedule: Iterable[Entry],
         end_s: float,
+        administrator: Administrator,
     ) -> None:
         super().__init__(network, schedule, end_s)
         self._cluster = cluster
         self._faults = cluster.faults
         self._disks = disks
+        self._administrator = administrator
         self._handles: dict[ActiveFault, list[FaultHandle]] = {}
 
     @property
@@ -87,6 +90,11 @@ class ClusterInjector(ScheduleInjector):
         if isinstance(fault, DAMAGING):
             await self._damage(active, fault)
             return
+        if isinstance(fault, faults.Administer):
+            active.groups = (self._select(fault, [f"store/{number}" for number in self._disks]),)
+            for name in active.targets:
+                self._administrator.begin(fault, _master_number(name))
+            return
         if isinstance(fault, faults.Destroy):
             is_old_verb = hasattr(fault, "names_actors")
             names = fault.targets if is_old_verb else self._select(fault, self._faults.machines)
@@ -131,7 +139,7 @@ class ClusterInjector(ScheduleInjector):
         protocol, monitor = self._cluster.protocol, self._cluster.monitor
         if not (protocol and monitor):
             return
-        if isinstance(fault, DAMAGING):
+        if isinstance(fault, (*DAMAGING, faults.Administer)):
             raise faults.UnsupportedFault(f"a store on {protocol.name} cannot replace a member")
         if {fault.name, fault.spec.group} & {*protocol.node.excluded_faults}:
             raise faults.UnsupportedFault(f"it is among the excluded_faults of {protocol.name}")

@@ -17,6 +17,7 @@ from kube_actors.selftest.harness import (
     DAMAGING,
     POWER_OFF_S,
     ActiveFault,
+    Administrator,
     LoggedNetwork,
     ScheduleInjector,
     damage_disk,
@@ -37,11 +38,13 @@ class StoreInjector(ScheduleInjector):
         group: StoreGroup,
         network: LoggedNetwork,
         operator: Operator,
+        administrator: Administrator,
         schedule: Iterable[Entry],
     ) -> None:
         super().__init__(network, schedule, group.swarm.faults_s)
         self._group = group
         self._operator = operator
+        self._administrator = administrator
         self._slots = {slot.address: slot for slot in group.slots.values()}
 
     async def run(self) -> None:
@@ -53,6 +56,14 @@ class StoreInjector(ScheduleInjector):
         """Rebuild every member that cannot recover by itself."""
         for slot in self._group.occupied:
             await self._rebuild(slot)
+
+    async def discard_log(self, place: int) -> int:
+        """Restart a slot's member without its log, unless it is down; return its ID."""
+        slot = self._group.slots[place]
+        member_id = slot.member
+        self._group.discard_log(slot)
+        self._apply_power(slot)
+        return member_id
 
     async def _wait_until(self, time_s: float) -> bool:
         await anyio.sleep(max(0.0, time_s - anyio.current_time()))
@@ -89,6 +100,10 @@ class StoreInjector(ScheduleInjector):
         if isinstance(fault, OPERATIONS):
             self._operator.begin(fault, slots)
             return
+        if isinstance(fault, faults.Administer):
+            for slot in slots:
+                self._administrator.begin(fault, slot.at)
+            return
         self._check_budget(active, slots)
         if isinstance(fault, faults.DiskSwap):
             await self._swap_disks(slots)
@@ -105,6 +120,7 @@ class StoreInjector(ScheduleInjector):
             elif isinstance(fault, DAMAGING):
                 group.kill(slot)
                 await damage_disk(slot.disk, fault)
+                group.kill(slot)  # A rebuild may have restarted it meanwhile.
                 self._apply_power(slot)
         self._apply_disks()
 
@@ -138,8 +154,12 @@ class StoreInjector(ScheduleInjector):
         if isinstance(fault, faults.DiskSwap):
             if len(slots) != 2 or not all(slot.disk.is_intact for slot in slots):
                 raise faults.UnsupportedFault("it takes two members with intact disks")
-        elif isinstance(fault, (*DAMAGING, faults.Destroy)) and not spares(self._group, *slots):
-            raise faults.UnsupportedFault("a majority must keep its data")
+        elif isinstance(fault, (*DAMAGING, faults.Destroy)):
+            if not spares(self._group, *slots):
+                raise faults.UnsupportedFault("a majority must keep its data")
+            # The leader may have approved a change that no disk shows yet.
+            if any(each.verb in ("remove", "rebuild") for each in self._administrator.running):
+                raise faults.UnsupportedFault("a member may be about to leave")
 
     def _faults_on(self, slot: MemberSlot) -> list[faults.Fault]:
         lasting = (active for active in self.active if active.fault.spec.lasting)
