@@ -57,7 +57,11 @@ platforms: $(STAMP)
 	  .ci/platforms $$platform $(BIN)/python $(ARGS) || status=1; done; exit $$status
 
 soak: $(COMPILED) programs
+ifdef MINUTES
+	HYPOTHESIS_PROFILE=explore-briefly $(BIN)/python -m pytest --minutes=$(MINUTES) --forks=$(WORKERS) -m "soak or hypothesis" $(ARGS)
+else
 	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "soak or hypothesis" $(ARGS)
+endif
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, Phase, settings
 from hypothesis.internal.conjecture import providers
 
 from kube_actors.actor.loop import collector
@@ -29,6 +29,13 @@ settings.register_profile(
     deadline=None,
     suppress_health_check=_MACHINE,
 )
+# Under a time limit a failure is reported at once, or the test could be stopped while it shrinks.
+settings.register_profile(
+    "explore-briefly",
+    settings.get_profile("explore"),
+    phases=(Phase.explicit, Phase.reuse, Phase.generate, Phase.target),
+    report_multiple_bugs=False,
+)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
 if settings.default.derandomize:
     # Hypothesis also draws the constants of every module that is loaded. That costs each process
@@ -46,7 +53,7 @@ os.environ["GOGC"] = "400"
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
-pytest_plugins = ["tests.suites"]
+pytest_plugins = ["tests.suites", "tests.time_limit"]
 
 
 def pytest_generate_tests(metafunc):

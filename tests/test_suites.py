@@ -11,6 +11,7 @@ import pytest
 
 from tests.suites import pytest_ignore_collect, pytest_itemcollected
 from tests.testing.suites import run_suite
+from tests.time_limit import PROPERTY_S, SEARCH_S, in_turns, slice_s
 
 TESTS = """
 import pytest
@@ -29,12 +30,12 @@ def test_kernel():
 """
 
 
-def run(directory: Path, source: str, **variables: str) -> str:
+def run(directory: Path, source: str, *options: str, **variables: str) -> str:
     (directory / "tests").mkdir()
-    for name in ("__init__.py", "suites.py", "programs.py"):
+    for name in ("__init__.py", "suites.py", "programs.py", "time_limit.py"):
         shutil.copy(Path(__file__).with_name(name), directory / "tests")
     files = {"test_it.py": source, "pytest.ini": "[pytest]\nmarkers =\n system\n soak"}
-    return run_suite(directory, files, "-rf", "-p", "tests.suites", **variables)
+    return run_suite(directory, files, "-rf", "-p", "tests.suites", *options, **variables)
 
 
 @pytest.mark.system
@@ -85,3 +86,46 @@ def test_soak_draws_new_examples_in_ci_too():
     env = {**os.environ, "CI": "true", "HYPOTHESIS_PROFILE": "explore"}
     root = Path(__file__).parents[1]
     assert subprocess.check_output([sys.executable, "-c", code], env=env, cwd=root) == b"False\n"
+
+
+SEARCHES = """
+import os, signal, pytest, tests.time_limit
+tests.time_limit.GRACE_S = 0.2
+tests.time_limit.PROPERTY_S = 60
+
+def test_passes(): pass
+def test_finds(): assert not "a bug"
+def test_dies(): os._exit(0)
+
+@pytest.mark.parametrize("case", range(5))
+def test_endless(case):
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.pause()
+"""
+
+
+@pytest.mark.system
+def test_a_time_limit_keeps_findings_and_lists_what_did_not_finish(tmp_path):
+    output = run(tmp_path, SEARCHES, "-p", "tests.time_limit", "--minutes=0.1", "--forks=2")
+    assert "2 failed, 1 passed" in output
+    assert "assert not 'a bug'" in output
+    assert "ended without a result" in output
+    assert "test_endless: 2 stopped early, 3 not run" in output
+
+
+def case(nodeid: str, is_soak: bool = True) -> SimpleNamespace:
+    return SimpleNamespace(nodeid=nodeid, get_closest_marker=lambda _: is_soak)
+
+
+def test_every_search_has_a_turn_before_any_has_its_second():
+    cases = [*(case(f"many[{number}]") for number in range(50)), case("one")]
+    first, second = ([each.nodeid for each in in_turns(cases, seed)] for seed in (1, 2))
+    assert "one" in first[:2]
+    assert first != second
+    assert sorted(first) == sorted(each.nodeid for each in cases)
+
+
+def test_a_time_slice_grows_with_the_limit_and_has_a_minimum():
+    waiting = [case("search"), case("property", is_soak=False)]
+    assert slice_s(waiting, 1) == SEARCH_S
+    assert slice_s(waiting, 10 * (SEARCH_S + PROPERTY_S)) == 10 * SEARCH_S

@@ -168,5 +168,6 @@ def test_the_verdict_agrees_with_an_independent_record(seeds):
 
 @pytest.mark.soak
 def test_the_verdicts_of_new_seeds_agree_with_an_independent_record(first_seed):
-    counts = judge(range(first_seed, first_seed + 50))
-    assert counts["false passes"] == counts["understated outages"] == 0
+    for seed in range(first_seed, first_seed + 50, 5):
+        counts = judge(range(seed, seed + 5))
+        assert counts["false passes"] == counts["understated outages"] == 0, f"from seed {seed}"
