@@ -170,6 +170,7 @@ class Operator:
             try:
                 await self.client().remove_member(member_id)
             except ActorError:
-                if await self._member_id_in(slot, member_id) == member_id:
+                # A lost disk takes a rebuilt member's ID with it, so any ID may be in the slot.
+                if await self._member_id_in(slot, member_id):
                     return
             await self._group.vacate(slot)
