@@ -30,7 +30,7 @@ class Backup:
     @property
     def may_be_behind(self) -> bool:
         """True if the snapshot claims only the writes up to its own revision."""
-        return getattr(decode_saved(self.data), "may_be_behind", False)
+        return decode_saved(self.data).may_be_behind
 
 
 def check_restore(backup: Backup, history: ReportedHistory) -> None:

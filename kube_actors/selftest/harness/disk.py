@@ -140,7 +140,7 @@ class SimulatedDisk(MemoryDisk):
     def is_intact(self) -> bool:
         """True if the disk's member votes and has everything that it ever acknowledged."""
         identity = self._identity
-        if self.is_damaged or identity.replacing or identity.promote:
+        if self.is_damaged or identity.replacing or identity.rebuild or identity.promote:
             return False
         return identity.begun or not self._was_replaced
 

@@ -125,7 +125,7 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
         answered=_raised(ActorError),
     ),
     "store: place rebuilt": CoveragePoint(
-        "a member whose log is lost requests a new ID", "store.group.rebuild:_try_replace"
+        "a member whose log is lost requests a new ID", "store.group.rebuild:Rebuild._try_replace"
     ),
     "store: disk refused": CoveragePoint(
         "a member stops with a disk error",

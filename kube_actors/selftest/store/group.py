@@ -25,7 +25,6 @@ from kube_actors.store import (
     member_address,
     run_member,
 )
-from kube_actors.store.disk import Identity
 
 _STAYS_DOWN = (CannotRebuild, CorruptLog, ForeignDisk, LostLog)
 
@@ -116,7 +115,7 @@ class StoreGroup:
     def discard_log(self, slot: MemberSlot) -> None:
         """Kill a member, and have it rejoin under a new ID at its next start."""
         self.kill(slot)
-        slot.disk.keep(Identity(replacing=slot.member))
+        slot.disk.keep(slot.disk.load().marked_for_rebuild(slot.member))
         slot.error_text = ""
 
     async def settle(self, slot: MemberSlot, number: int) -> None:

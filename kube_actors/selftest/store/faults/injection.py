@@ -196,6 +196,7 @@ class StoreInjector(ScheduleInjector):
         if (
             slot.number
             and not slot.dead
+            and not disk.load().rebuild
             and (disk.is_damaged or (disk.may_be_rejected and slot.error_text))
         ):
             await self._group.rebuild(slot)
