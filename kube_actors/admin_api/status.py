@@ -134,9 +134,11 @@ class ClusterStatus:
         return f"{verdict}: {text}" + f"; {count} active fault{'s' * (count > 1)}" * bool(count)
 
     def _problems(self) -> list[str]:
-        members = self.store.members.items()
-        groups = {
-            "cut off from the majority": [f"store/{n}" for n, each in members if each.read_only],
+        groups: dict[str, list[str]] = {}
+        for number, member in self.store.members.items():
+            if member.read_only:
+                groups.setdefault(_why_read_only(member), []).append(f"store/{number}")
+        groups |= {
             "unreachable": self.silent_parts,
             "not Ready": [f"node/{name}" for name, node in self.nodes.items() if not node.ready],
         }
@@ -152,6 +154,14 @@ class ClusterStatus:
     def plain(self) -> dict[str, Any]:
         """Return the status as JSON data: ``health`` is the headline, and defaults are omitted."""
         return {"health": self.headline, **_STATUS.write(self)}
+
+
+def _why_read_only(member: MemberState) -> str:
+    if member.members == 0:
+        return "still joining"
+    if not member.leader and (member.answering or 0) > (member.members or 0) // 2:
+        return "without a leader"
+    return "cut off from the majority"
 
 
 def _listed(names: list[str]) -> str:

@@ -141,8 +141,15 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     saved = _read(file)
     if masters not in (1, 3, 5):
         raise click.UsageError(f"a cluster must have 1, 3 or 5 masters, not {masters}")
-    with as_failure(DiskError, OSError, ValueError), restoring_store(data_dir, masters) as store:
-        anyio.run(partial(restore_directories, saved, store, masters, **options))
+    with as_failure(OSError, ValueError), restoring_store(data_dir, masters) as store:
+        try:
+            anyio.run(partial(restore_directories, saved, store, masters, **options))
+        except DiskError as error:
+            # Its own message names a temporary directory.
+            cause = error.__cause__ or error
+            raise click.ClickException(
+                f"cannot write {data_dir}: {cause}; nothing was restored"
+            ) from None
     revision = saved.revision + options["bump_revision"]
     whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
     echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")

@@ -232,6 +232,7 @@ class Assembly(Lifecycle):
 
     def _administer(self) -> StoreAdministration:
         faults = self.faults
+        self.health.is_removed = lambda master: faults.machines[f"master/{master}"].is_removed
         rebuild = partial(self._disks.rebuild, faults)
         return StoreAdministration(
             self.actor, self.config.masters, rebuild, lambda: faults.troubles

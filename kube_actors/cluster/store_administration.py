@@ -3,8 +3,8 @@
 Serves ``/debug/kube-actors/store/…`` with JSON data, or with the bytes of a snapshot.
 """
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from math import inf
 from typing import Any
 
@@ -109,14 +109,21 @@ class StoreAdministration:
         Raises ValueError if the request is invalid or rejected, and an ActorError in ``CANNOT_NOW``
         if a retry may succeed.
         """
-        try:
+        with self._explained():
             return await self._answer(verb, asked)
-        except NoQuorum as error:
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        """Turn rejections into ValueError, and add to an error why members are down."""
+        try:
+            yield
+        except (NoQuorum, Unreachable) as error:
             if not (troubles := self._troubles()):
                 raise
-            count = f"{error.answering} of {error.members} members answer"
-            cause = "; ".join((error.cause or count, *troubles))
-            raise NoQuorum(error.answering, error.members, cause) from None
+            lost = error if isinstance(error, NoQuorum) else NoQuorum(0, len(self._places))
+            count = f"{lost.answering} of {lost.members} members answer"
+            cause = "; ".join((lost.cause or count, *troubles))
+            raise NoQuorum(lost.answering, lost.members, cause) from None
         except CANNOT_NOW:
             raise
         except MembershipRefused as error:
@@ -239,10 +246,11 @@ class StoreAdministration:
         return to_json_data(DefragmentedStore(found, failed))
 
     async def _snapshot(self, client: StoreClient) -> AsyncIterator[bytes]:
-        async with client.snapshot() as parts:
-            async for part in parts:
-                assert isinstance(part, SnapshotPart)
-                yield part.data
+        with self._explained():
+            async with client.snapshot() as parts:
+                async for part in parts:
+                    assert isinstance(part, SnapshotPart)
+                    yield part.data
 
 
 def _listed(places: tuple[int, ...]) -> str:

@@ -154,3 +154,11 @@ async def test_faults_reach_a_node_and_its_pods_and_survive_its_restart(tmp_path
             brief = {"fault": "pause", "targets": ["node/*"]}
             await cluster.ask(1, "chaos/faults", inject=brief, forS=0.2)
             await cluster.until(lambda status: "faults" not in status)
+
+
+async def test_a_master_names_the_full_disk_of_another(tmp_path: Path) -> None:
+    cluster = Processes(tmp_path)
+    async with AsyncExitStack() as stack:
+        await cluster.start(stack)
+        await cluster.inject(1, "disk-full", "store/3")
+        await cluster.until(lambda status: "no space left" in str(status["masters"]["master/3"]))

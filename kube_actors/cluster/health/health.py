@@ -50,6 +50,8 @@ class Health:
         """The store's quorum system."""
         self.poll_s = POLL_S
         """The polling interval while there are requests."""
+        self.is_removed: Callable[[int], bool] = lambda master: False
+        """Checks whether a master runs on although its member has left the store."""
         self.failure = ""
         """The error of the last failed status request."""
 
@@ -139,7 +141,11 @@ class Health:
 
     def describe(self) -> StoreState:
         """Return the store's members, leader and read-only state, for ``Cluster.status``."""
-        members = {str(number): self._state(status) for number, status in self._known.items()}
+        members = {
+            str(number): self._state(status)
+            for number, status in self._known.items()
+            if not self.is_removed(number)
+        }
         quorum = "" if self.quorum.is_majority else str(self.quorum)
         return StoreState(members, self.leader, self.read_only, self._engine is not None, quorum)
 

@@ -71,6 +71,7 @@ from kube_actors.cluster.processes.join import FAULT_REPLIES, Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
+from kube_actors.cluster.processes.store_errors import read_store_errors, serve_store_error
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.faults import Pause
@@ -135,6 +136,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         """Set when the Raft group has removed this master."""
         self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
+        self._store_errors: dict[int, str] = {}
         self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
         self._wiring: PodNetwork
@@ -172,7 +174,9 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
 
     async def status(self) -> dict[str, Any]:
         """Describe masters, store and nodes as ``Cluster.status`` does; works without a quorum."""
-        await self.health.refresh()
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self.health.refresh)
+            tasks.start_soon(self._refresh_store_errors)
         members = self.health.members
         masters = {f"master/{number}": self._master_state(number) for number in members}
         current = [n for n in (self.number, *members) if (s := members.get(n)) and not s.read_only]
@@ -186,6 +190,9 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             self._faults.describe(),
         ).plain()
 
+    async def _refresh_store_errors(self) -> None:
+        self._store_errors = await read_store_errors(self.actor, self.master_list.places)
+
     def _master_state(self, number: int) -> MasterState:
         machine, name = Machine(f"master/{number}"), self.master_list.places.get(number, "")
         if number == self.number:
@@ -198,7 +205,8 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             if isinstance(handle.fault, Pause)
             for target in handle.remaining
         }
-        return MasterState(bool(known), tuple(p for p in known if p not in paused), "", name)
+        running = tuple(part for part in known if part not in paused)
+        return MasterState(bool(known), running, self._store_errors.get(number, ""), name)
 
     def _knows_node(self, name: str) -> bool:
         return self.network.knows(Address(f"kubelet/{name.removeprefix('node/')}"))
@@ -275,7 +283,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         self.app = ApiLoadBalancer(ADMIN_GROUP, self._keys.admin_token, self._debug)
         self.dashboard = DashboardApp(self.app, self._keys.admin_token)
         self._administration = StoreAdministration(
-            actor, self.masters, None, lambda: self._faults.troubles
+            actor, self.masters, None, lambda: list(self._store_errors.values())
         )
         # Use only the local API server: a stopped peer would block its users.
         self.client = self._client_of(self.number)
@@ -313,6 +321,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         )
 
         async def run(actor: Actor) -> None:
+            actor.spawn(serve_store_error, actor, self._machine, name="store error")
             await run_master(system, plan, self._machine, self.app)
 
         root.start(Child(plan.name, run))
@@ -355,6 +364,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             REQUESTS.read(Nothing, asked)
             return await self.status()
         if what.startswith("store/"):
+            await self._refresh_store_errors()
             return await self._administration.answer(what.removeprefix("store/"), asked)
         if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)

@@ -52,9 +52,7 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
     if best is None or _last_entry(logs[best]) == (0, 0):
         remedy = "give a --data-dir of `up` or `master`, or a damaged-N directory of a rebuild"
         raise NotAMember("; ".join((f"{directory} holds no member's log: {remedy}", *notes)))
-    # The initial members are in no entry.
-    founders = setting_of(best, "masters")
-    snapshot = _replayed(logs[best], int(founders) if founders.isdecimal() else 0)
+    snapshot = _replayed(logs[best])
     return encode_saved(snapshot, may_be_behind=True), [*notes, f"read the log in {best}"]
 
 
@@ -72,15 +70,14 @@ def _last_entry(log: Recovered) -> tuple[int, int]:
     return (last.term, last.index) if last else (0, 0)
 
 
-def _replayed(log: Recovered, founders: int) -> StateSnapshot:
-    applied = Applied(ConfigState(tuple(range(1, founders + 1))))
+def _replayed(log: Recovered) -> StateSnapshot:
+    """Apply a log, except for its changes of the members, which a restore discards."""
+    applied = Applied(ConfigState())
     if log.snapshot is not None:
         applied.replace(State.restore(log.snapshot.state), log.snapshot.metadata)
     state = applied.state
     for entry in log.entries:
-        if entry.type is EntryType.CONFIG:
-            state.roster.apply(entry)
-        elif entry.data:
+        if entry.type is EntryType.NORMAL and entry.data:
             for command in decode_batch(entry.data).commands:
                 state.apply(command)
     term, index = _last_entry(log)

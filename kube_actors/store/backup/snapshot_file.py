@@ -29,6 +29,7 @@ from kube_actors.store.disk import (
     read_frames,
     unreadable,
 )
+from kube_actors.store.messages import KeyValue
 from kube_actors.store.state import (
     BadSnapshot,
     FrozenKeyspace,
@@ -77,18 +78,19 @@ class SavedSnapshot:
         return Keyspace.restore(self.state.keyspace).count(b"\0", b"\0")
 
     def includes(self, other: "SavedSnapshot") -> bool:
-        """Check whether this is the same group as in ``other``, at the same or a later entry."""
-        if self.sha256 == other.sha256:
-            return True
-        own, theirs = self.state.roster, other.state.roster
-        # Only a restored group has an ID, but every disk has a random one.
-        shares_disk = not set(own.started).isdisjoint(theirs.started)
-        return (
-            own.group == theirs.group
-            and shares_disk
-            and self.index >= other.index
-            and self.revision >= other.revision
-        )
+        """Check whether this is the same store as in ``other``, at the same or a later revision.
+
+        Only a restored group has an ID, so the keys that have not changed since must agree too.
+        """
+        if self.state.roster.group != other.state.roster.group or self.revision < other.revision:
+            return False
+        theirs = {kv.key: kv for kv in _newest(other.state.keyspace)}
+        unchanged = [kv for kv in _newest(self.state.keyspace) if kv.mod_revision <= other.revision]
+        return bool(unchanged or not theirs) and all(theirs.get(kv.key) == kv for kv in unchanged)
+
+
+def _newest(frozen: FrozenKeyspace) -> Iterator[KeyValue]:
+    return chain.from_iterable(Keyspace.restore(frozen).read_chunks(b"\0", b"\0"))
 
 
 def may_be_behind(head: bytes) -> bool:
@@ -199,7 +201,7 @@ def restored(
 
 def _bump_revision(frozen: FrozenKeyspace, increment: int) -> FrozenKeyspace:
     """Keep only the newest versions, raise the revision by ``increment`` and compact at it."""
-    newest = tuple(chain.from_iterable(Keyspace.restore(frozen).read_chunks(b"\0", b"\0")))
+    newest = tuple(_newest(frozen))
     revision = frozen.revision + increment
     return FrozenKeyspace(revision, revision, revision + 1, newest, ())
 

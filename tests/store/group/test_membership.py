@@ -368,3 +368,21 @@ async def test_membership_stays_consistent_in_new_seeds(first_seed: int) -> None
     for seed in range(first_seed, first_seed + 60):
         print(f"seed {seed}")
         await survive_changes(seed, 4, crash_at_random, cut_at_random)
+
+
+@pytest.mark.anyio
+async def test_removed_member_exits_although_all_the_peers_in_its_log_have_left() -> None:
+    async with open_group(addresses={4: "store/4"}) as group:
+        await group.client.txn(put(b"a"))
+        group.kill(3)
+        await group.at(1).remove_member(3)
+        await group.at(1).add_member(learner=True)
+        group.join(4)
+        await eventually(lambda: group.at(1).promote_member(4), LearnerNotReady)
+        await anyio.sleep(1)
+        for member in (2, 1):
+            await group.at(4).remove_member(member)
+        await anyio.sleep(3)
+        group.left(3)
+        group.revive(3)
+        await group.ended(3)

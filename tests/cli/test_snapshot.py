@@ -1,0 +1,119 @@
+"""``store snapshot``: backups from directories, what a save may replace, and failed restores."""
+
+import errno
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import anyio
+import pytest
+from click.testing import CliRunner
+
+import kube_actors
+from kube_actors.cli.command import main
+from kube_actors.store import Range, decode_saved
+from tests.cluster.test_store_safety import at, bare
+from tests.store.groups import put
+
+
+@pytest.fixture(scope="module")
+def stopped(tmp_path_factory):
+    """A stopped cluster whose first member lacks the last write, and snapshots from its run."""
+    made = SimpleNamespace(data=tmp_path_factory.mktemp("data"))
+
+    async def run():
+        async with bare(1) as cluster:
+            made.foreign = await cluster.snapshot()
+        async with bare(data_dir=made.data) as cluster:
+            await anyio.sleep(3)
+            made.early = await cluster.snapshot()
+            await cluster.store.defragment()
+            cluster.faults.kill("store/1")
+            await anyio.sleep(3)
+            await at(cluster, 2).txn(put(b"precious"))
+            made.late = await cluster.snapshot()
+
+    kube_actors.run(run, virtual_time=True)
+    return made
+
+
+@pytest.fixture(autouse=True)
+def _in_an_empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def snapshot(*arguments):
+    return CliRunner().invoke(main, ["store", "snapshot", *map(str, arguments)])
+
+
+def has_last_write(data_dir):
+    async def read():
+        async with bare(data_dir=data_dir) as cluster:
+            return bool((await cluster.store.range(Range(b"precious"))).kvs)
+
+    return kube_actors.run(read, virtual_time=True)
+
+
+@pytest.mark.parametrize("source", [".", "store/2", "store/3"])
+def test_a_cluster_is_restored_from_a_directory_that_is_only_read(stopped, source):
+    def stamps():
+        return {path: path.stat().st_mtime_ns for path in stopped.data.rglob("*")}
+
+    before = stamps()
+    assert "may be behind" in snapshot("save", "f", "--data-dir", stopped.data / source).stderr
+    assert stamps() == before
+    assert "may be behind" in snapshot("restore", "f", "--data-dir", "new").stderr
+    assert has_last_write("new")
+
+
+def test_a_damaged_log_is_named_and_left_out(stopped):
+    (log,) = Path(shutil.copytree(stopped.data, "data")).glob("store/2/*.seg")
+    log.write_bytes(b"damaged")
+    done = snapshot("save", "f", "--data-dir", "data")
+    assert "cannot read data/store/2" in done.stderr
+    assert "read the log in data/store/3" in done.stderr
+    assert "holds no member's log" in snapshot("save", "g", "--data-dir", log.parent).stderr
+    assert not Path("g").exists()
+
+
+@pytest.mark.parametrize(
+    ("old", "member", "is_replaced"),
+    [("early", 2, True), ("late", 1, False), ("foreign", 2, False)],
+)
+def test_a_doubtful_snapshot_replaces_only_a_backup_that_it_includes(
+    stopped, old, member, is_replaced
+):
+    Path("f").write_bytes(backup := getattr(stopped, old))
+    done = snapshot("save", "f", "--data-dir", stopped.data / f"store/{member}")
+    assert (done.exit_code == 0) == (Path("f").read_bytes() != backup) == is_replaced
+    assert list(Path().iterdir()) == [Path("f")]
+
+
+def test_a_newer_backup_is_kept_beside_the_snapshot_that_replaces_it(stopped, monkeypatch):
+    monkeypatch.setattr("kube_actors.cli.remote.download", lambda *_: [stopped.foreign])
+    Path("f").write_bytes(stopped.late)
+    kept = f"f.{decode_saved(stopped.late).sha256[:12]}"
+    assert f"is kept as {kept}" in snapshot("save", "f").stderr
+    assert (Path("f").read_bytes(), Path(kept).read_bytes()) == (stopped.foreign, stopped.late)
+
+
+@pytest.mark.parametrize("existing", ["other", "new", "new/volumes"])
+def test_a_restore_that_fails_at_its_last_member_leaves_no_store(stopped, existing, monkeypatch):
+    from kube_actors.store.disk import file_disk
+
+    write, written = file_disk.write_snapshot, []
+
+    def write_four(*arguments):
+        if len(written) == 4:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        written.append(write(*arguments))
+
+    Path(existing).mkdir(parents=True)
+    Path("f").write_bytes(stopped.late)
+    with monkeypatch.context() as patch:
+        patch.setattr(file_disk, "write_snapshot", write_four)
+        failed = snapshot("restore", "f", "--data-dir", "new", "--masters", 5)
+    assert "No space left on device; nothing was restored" in failed.stderr
+    assert not list(Path().rglob("*store*"))
+    assert snapshot("restore", "f", "--data-dir", "new").exit_code == 0
+    assert has_last_write("new")
