@@ -199,9 +199,9 @@ def _body(verb: str, place: int, member: int) -> dict[str, object]:
     """Return the request that ``kube-actors store`` sends for a verb."""
     match verb:
         case "add":
-            return {"name": f"added-{place}"}
+            return {"name": f"name-{place}"}
         case "update":
-            return {"member": member, "name": f"renamed-{place}"}
+            return {"member": member, "name": f"name-{place}"}
         case "remove" | "promote" | "move-leader":
             return {"member": member}
         case "rebuild":

@@ -26,6 +26,7 @@ from kube_actors.raft import (
     InvalidChange,
     MemberChange,
     ProposalDropped,
+    TransferRejected,
 )
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.guards import LeaderView, VoterChange, check_caught_up, check_change
@@ -358,7 +359,7 @@ class Membership:
     def _begin_transfer(self, pending: _PendingRequest, request: MoveLeader) -> None:
         """Start a leader transfer, which ``_finish_transfer`` answers later.
 
-        Raises MembershipRefused if the target is a learner or unreachable.
+        Raises MembershipRefused if the target is a learner, unreachable or being removed.
         """
         replica = self._replica
         if replica.roster.info(request.target).learner:
@@ -366,7 +367,10 @@ class Membership:
         if request.target != replica.number:
             if not self._peers.is_reachable(request.target):
                 raise MembershipRefused(f"store/{request.target} does not answer")
-            replica.raft.transfer_leadership(request.target)
+            try:
+                replica.raft.transfer_leadership(request.target)
+            except TransferRejected as error:  # Its removal is in the log, but not yet applied.
+                raise MembershipRefused(str(error)) from error
         pending.tick = self._peers.ticks
         self._transfers.append(pending)
 

@@ -164,8 +164,13 @@ class Rebuild:
             with suppress(MemberNotFound):
                 await client.retire_member(self._old.id)
         old = self._old
+        # The leader would refuse for good a name or URL that another member has by now.
+        others = [info for address, info in members.items() if address != own]
+        name = "" if any(info.name == old.name for info in others) else old.name
+        taken_urls = {url for info in others for url in info.peer_urls}
+        peer_urls = tuple(url for url in old.peer_urls if url not in taken_urls)
         added = await client.add_member(
-            old.name, old.peer_urls, old.client_urls, learner=True, address=str(own)
+            name, peer_urls, old.client_urls, learner=True, address=str(own)
         )
         logger.warning("%s is rebuilt as member %d instead of %d", own, added.id, old.id)
         return added.id
