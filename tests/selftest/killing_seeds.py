@@ -67,6 +67,11 @@ RAFT = {
 }
 
 STORE = {
+    "discards a log that the majority needs": (0, "lease-ends"),
+    "cannot reach a peer that was rebuilt meanwhile": (0, "store-heals"),
+    "a snapshot hides that it may be behind": (36, "snapshot-restores"),
+    "a restore loses a key": (0, "snapshot-restores"),
+    "a snapshot waits for a silent member": (0, "commands-end"),
     "bootstraps an empty disk after a timeout": (0, "history-whole"),
     "bootstraps after one reply": (3, "store-heals"),
     "does not persist its initial peers": (2, "answers-fresh"),

@@ -204,6 +204,7 @@ def test_an_apiserver_that_waits_for_its_restart_need_not_serve_reads() -> None:
     "name",
     [
         "cluster",
+        "cluster-admin",
         *(f"cluster-{suffix}" for suffix in ("crowded", "trio", "rollout", "readonly", "full")),
     ],
 )

@@ -4,7 +4,7 @@ A mutant changes the code only inside ``injected``. Only the invariants that it 
 finding it.
 """
 
-from kube_actors.selftest.store.mutants import incarnations, rules  # noqa: F401
+from kube_actors.selftest.store.mutants import administration, incarnations, rules  # noqa: F401
 from kube_actors.selftest.store.mutants.scenarios import MUTANTS
 
 __all__ = ["MUTANTS"]

@@ -5,7 +5,8 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors.faults import DiskLoss, Entry, Kill, Partition, Schedule
+from kube_actors.faults import Administer, DiskLoss, Entry, Kill, Partition, Pause, Schedule
+from kube_actors.selftest.harness import COMMAND_S
 from kube_actors.selftest.mutant import Mutant, defines
 from kube_actors.selftest.store.scenarios import StoreScenario, of
 from kube_actors.selftest.store.swarm import SwarmConfig, draw
@@ -58,6 +59,45 @@ def _many_watchers(random: Random) -> SwarmConfig:
     return _with_frequent_snapshots(swarm)
 
 
+def _five_members(random: Random) -> SwarmConfig:
+    return evolve(_small_store(random), members=5, users=1)
+
+
+def _long_run(random: Random) -> SwarmConfig:
+    return evolve(_small_store(random), users=1, faults_s=COMMAND_S + 5)
+
+
+def _rebuild_during_outage(random: Random, swarm: SwarmConfig) -> Schedule:
+    """While one member is down, another is rebuilt and becomes the leader."""
+    away, rebuilt = random.sample(swarm.addresses, 2)
+    return Schedule(
+        [
+            Entry.at(0.5, Kill(away), swarm.faults_s),
+            Entry.at(1.0, Administer(rebuilt, "rebuild")),
+            Entry.at(swarm.faults_s - 1, Administer(rebuilt, "move-leader")),
+        ]
+    )
+
+
+def _snapshots_during_pause(random: Random, swarm: SwarmConfig) -> Schedule:
+    """Pause a majority that includes the first member, and save a snapshot through each API."""
+    paused = Pause(("store/1", random.choice(swarm.addresses[1:])))
+    saves = [Entry.at(2.0, Administer("store/1", "snapshot", api)) for api in Administer.VERBS]
+    return Schedule([Entry.at(1.0, paused, swarm.faults_s), *saves])
+
+
+MISSED_REBUILD: Final = StoreScenario(
+    "missed-rebuild",
+    "a member returns to a leader that it does not know",
+    _five_members,
+    _rebuild_during_outage,
+)
+LONG_PAUSE: Final = StoreScenario(
+    "long-pause",
+    "a pause outlasts the time limit of a command",
+    _long_run,
+    _snapshots_during_pause,
+)
 DISK_LOSS: Final = StoreScenario(
     "lost-alone", "a disk lost, met by one alone", _small_store, _disk_loss_during_partition
 )
