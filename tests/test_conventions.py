@@ -89,6 +89,8 @@ ALLOWED = {
     "kube_actors/cluster/processes/master.py": {"os.urandom"},
     "kube_actors/cluster/processes/node.py": {"os.urandom"},
     "kube_actors/replicated/group.py": {"os.urandom"},
+    # Waits for another program's lock.
+    "kube_actors/cluster/kubeconfig_file.py": {"time.sleep"},
     # Keeps pace with other programs.
     "kube_actors/lab/maelstrom/runner.py": {"time.monotonic", "time.sleep"},
     # Certificates, salts and keys use the host's time and randomness.
@@ -149,6 +151,59 @@ SLEEPING = {
     # One of its tests checks whether the host's clock advances.
     "tests/simulation/test_virtual_time.py": {"anyio.sleep"},
 }
+
+RAW_WRITE = re.compile(
+    r"(^|\.)(write_text|write_bytes|touch|unlink|rmdir|rename|symlink_to|hardlink_to|extractall"
+    r"|mkstemp|NamedTemporaryFile|FileHandler|savefig|remove_tree|private_opener|write_private"
+    r"|open_replacement|O_CREAT|O_TRUNC)$"
+    r"|^os\.(replace|remove|truncate|link|symlink)$|^shutil\.(copy|copy2|copyfile|copytree|move|rmtree)$"
+)
+OWN_FILES = (
+    "serialization/",
+    "host/",
+    "network/",
+    "node/",
+    "simulation/",
+    "store/disk/",
+    "store/backup/",
+    "operators/runners/",
+)
+"""The writer, and the packages that write only to the kernel and to directories of their own."""
+RAW_WRITERS = {
+    # Temporary directories and the cache.
+    "apiserver/auth/pki.py": {"write_private"},
+    "campaign/runner/fork_server.py": {"rmtree"},
+    "campaign/runner/forks.py": {"rmtree"},
+    "cluster/assembly.py": {"remove_tree"},
+    "kubeconfig/credentials.py": {"write_private"},
+    "operators/deployment/dependencies.py": {"copytree", "write_bytes"},
+    "operators/run.py": {"rmtree"},
+    "operators/run_cache/entries.py": {"remove_tree", "write_private"},
+    "testing/default_cluster.py": {"write_bytes"},
+    # Our state in a data directory.
+    "cluster/addresses/claiming.py": {"unlink"},
+    "cluster/directory.py": {"remove_tree", "rename", "write_private"},
+    "cluster/etcd/endpoints.py": {"unlink", "write_private"},
+    "cluster/keys.py": {"write_private"},
+    "cluster/shutdown.py": {"unlink", "write_private"},
+    "replicated/outcomes.py": {"write_private"},
+    # Sockets, locks and files that the same call has created.
+    "cli/store.py": {"open", "private_opener", "unlink"},
+    "cluster/etcd/address.py": {"unlink"},
+    "cluster/kubeconfig_file.py": {"touch", "unlink"},
+    "cluster/processes/pki_directory.py": {"unlink"},
+    "etcd/private_socket.py": {"unlink"},
+    "operators/scenario_recorder/scenario.py": {"touch", "unlink"},
+    # Logs, which are appended to.
+    "apiserver/audit/log_file.py": {"O_CREAT", "private_opener", "rename", "unlink"},
+    "lab/maelstrom/process.py": {"open"},
+    # A pod chooses the names, so no link is followed.
+    "client/streaming/archives.py": {"link", "open_replacement", "unlink"},
+    # These take no path.
+    "lab/experiments/plots.py": {"savefig"},
+    "scheduler/cache/snapshot.py": {"touch"},
+}
+"""The other places that may write or delete without ``write_output`` and its relatives."""
 
 
 def relative(path: Path) -> str:
@@ -302,6 +357,47 @@ def test_the_list_of_exceptions_names_only_what_is_used() -> None:
         for name in names - {used for _, used in ambient_uses(parsed(ROOT / path))}
     }
     assert unused == set()
+
+
+def raw_writes(tree: ast.Module) -> set[str]:
+    """Find the names with which a module creates, changes or deletes files."""
+    found = set()
+    for node in nodes(tree):
+        if isinstance(node, ast.Attribute) and RAW_WRITE.search(dotted(node) or node.attr):
+            found.add(node.attr)
+        elif isinstance(node, ast.ImportFrom):
+            names = (alias.name for alias in node.names)
+            found |= {name for name in names if RAW_WRITE.search(f"{node.module}.{name}")}
+        elif isinstance(node, ast.Call):
+            name = getattr(node.func, "attr", None) or dotted(node.func)
+            values = (*node.args, *(keyword.value for keyword in node.keywords))
+            constants = (str(each.value) for each in values if isinstance(each, ast.Constant))
+            if name == "open" and any(re.fullmatch(r"([wax]|rb?\+)[bt+]*", c) for c in constants):
+                found.add(name)
+    return found
+
+
+def test_users_files_are_written_only_by_the_one_writer() -> None:
+    paths = {relative(path).removeprefix("kube_actors/"): path for path in LIBRARY}
+    found = {
+        name: raw_writes(parsed(path)) - RAW_WRITERS.get(name, set())
+        for name, path in paths.items()
+        if not name.startswith(OWN_FILES)
+    }
+    assert {name: uses for name, uses in found.items() if uses} == {}
+
+
+@pytest.mark.parametrize(
+    ("source", "found"),
+    [
+        ("(a / 'b').write_text('')", {"write_text"}),
+        ("open(a, mode='wb')", {"open"}),
+        ("from shutil import copy; os.replace(a, b)", {"copy", "replace"}),
+        ("a.open('rb'); a.replace('b', 'c'); a.copy(); write_output(a, b, c)", set()),
+    ],
+)
+def test_the_search_for_raw_writes_finds_them(source: str, found: set[str]) -> None:
+    assert raw_writes(ast.parse(source)) == found
 
 
 def imported(tree: ast.Module) -> set[str]:

@@ -23,6 +23,10 @@ from kube_actors.chaos.summary import HEAD, folded, headline, outage_text, outag
 from kube_actors.chaos.traffic import Traffic, seconds
 from kube_actors.chaos.verdict import Row, patches_of, remarks, summarize_writes, worst_rows
 from kube_actors.faults import Evidence
+from kube_actors.serialization import (
+    output_kinds,
+    write_attachment,
+)
 
 _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
@@ -99,7 +103,7 @@ def write_report(
         cases.append(junit.Case("the remaining runs", "the test was stopped before its end"))
     page = report.write(directory, cases, "chaos run")
     if patches:
-        (directory / "remedies.yaml").write_text(patches, encoding="utf-8")
+        write_attachment(directory / "remedies.yaml", patches, output_kinds.REMEDIES)
     return page
 
 

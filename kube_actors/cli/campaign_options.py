@@ -11,8 +11,10 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.flags import DIRECTORY
 from kube_actors.cli.interrupts import sigterm_as_interrupt
 from kube_actors.cli.output import all_to_stderr, echo, echo_json
+from kube_actors.cli.output_paths import make_report_directory
 from kube_actors.cli.parameters import JOBS, SEED, Duration
 from kube_actors.cli.progress import UNBOUNDED
 
@@ -34,7 +36,7 @@ _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
     "mutant": ("Run with this deliberate bug.", {"metavar": "NAME"}),
     "report": (
         "Write report.html and junit.xml to this directory.",
-        {"type": click.Path(file_okay=False, path_type=Path)},
+        {"type": DIRECTORY},
     ),
     "json": ("Print the result as JSON, and all else to stderr.", {"is_flag": True}),
 }
@@ -139,7 +141,7 @@ def campaign_options(
             shared = {name: given.pop(name) for name in names}
             campaign = CampaignOptions(shared, runs, bare_is_count)
             if campaign.report:
-                _make_directory(campaign.report)
+                make_report_directory(campaign.report)
             try:
                 with (
                     all_to_stderr() if campaign.json else nullcontext(),
@@ -201,14 +203,3 @@ def _parse_range(text: str, bare_is_count: bool) -> range:
             meaning = f"the {number} seeds {span}; for seed {number} alone, write --seed {number}"
         echo(f"note: --seeds {number} runs {meaning}", err=True)
     return range(number) if bare_is_count else seeds
-
-
-def _make_directory(path: Path) -> None:
-    """Fail before the campaign, so that its findings are not lost to a wrong path."""
-    from tempfile import mkdtemp
-
-    try:
-        path.mkdir(parents=True, exist_ok=True)
-        Path(mkdtemp(dir=path)).rmdir()
-    except OSError as error:
-        raise click.UsageError(f"--report: {path} cannot be written: {error.strerror}") from None

@@ -200,6 +200,8 @@ class _Test:
 
     def _replay(self, result: "Result") -> str:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
+        from kube_actors.serialization import output_kinds, write_attachment
+
         words = ["kube-actors", "chaos", "run", *plan_words(self._options)]
         words += ["--seed", str(result.seed), "--no-shrink", "--no-remedies"]
         text = result.schedule.to_text()
@@ -207,8 +209,7 @@ class _Test:
             line = text.replace("\n", "")
             return f"echo {shlex.quote(line)} | {shlex.join(words)} --schedule -"
         stem = f"sweep-{len(self.results) - 1}" if result.group else f"seed-{result.seed}"
-        path = self._campaign.report / f"{stem}.json"
-        path.write_text(text, encoding="utf-8")
+        path = write_attachment(self._campaign.report / f"{stem}.json", text, output_kinds.SCHEDULE)
         return shlex.join([*words, "--schedule", str(path)])
 
     def write_report(self) -> None:

@@ -66,6 +66,13 @@ class Commands(SectionedGroup):
         except DependencyError as error:
             echo(f"error: {error}", err=True)
             sys.exit(2)
+        except OSError as error:
+            from kube_actors.serialization import OutputError
+
+            if not isinstance(error, OutputError):
+                raise
+            echo(f"error: {error}", err=True)
+            sys.exit(2)
         except click.Abort:
             echo("stopped", err=True)
             sys.exit(130)

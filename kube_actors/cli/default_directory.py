@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from kube_actors.cli.parameters import UserPath
+
 if TYPE_CHECKING:
     from kube_actors.kubeconfig import ClientConfig, Credentials
 
@@ -29,7 +31,7 @@ def kubeconfig_option(command: Any) -> Any:
 
     @click.option(
         "--kubeconfig",
-        type=click.Path(dir_okay=False),
+        type=UserPath(dir_okay=False),
         help="The kubeconfig to use [default: the files in $KUBECONFIG, merged, "
         f"or else {DEFAULT_DIRECTORY / 'kubeconfig'}].",
     )

@@ -36,8 +36,9 @@ def server_errors(*kinds: type[Exception], hint: str) -> Iterator[None]:
     """
     from kube_actors.actor import Escalated
     from kube_actors.cluster import InvalidConfig
+    from kube_actors.serialization import OutputError
 
-    plain: tuple[type[Exception], ...] = (click.ClickException, Escalated, *kinds)
+    plain: tuple[type[Exception], ...] = (click.ClickException, Escalated, OutputError, *kinds)
     try:
         yield
     except* InvalidConfig as refused:

@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from kube_actors.cli.flags import DIRECTORY
 from kube_actors.cli.output import echo
 
 EXAMPLES: Final = {
@@ -34,7 +35,7 @@ EXAMPLES: Final = {
 @click.option("--all", "everything", is_flag=True, help="Copy every example.")
 @click.option(
     "--to",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=DIRECTORY,
     default="examples",
     show_default=True,
     help="The directory to copy into.",
@@ -95,12 +96,12 @@ def _files(name: str) -> list[Path]:
 
 def _copy(source: Path, target: Path) -> bool:
     """Copy a file unless the target exists; return whether it was written."""
+    from kube_actors.serialization import EMPTY_FILE, write_output
+
     content = source.read_bytes()
     if os.path.lexists(target):
         if not target.is_file() or target.read_bytes() != content:
             echo(f"kept your changed {target}: delete it to get the original", err=True)
         return False
-    target.parent.mkdir(parents=True, exist_ok=True)
-    with target.open("xb") as file:
-        file.write(content)
+    write_output(target, content, EMPTY_FILE)
     return True

@@ -7,12 +7,12 @@ from typing import Any, TypeVar
 
 import click
 
-from kube_actors.cli.parameters import InputPath, Number
+from kube_actors.cli.parameters import InputPath, Number, UserPath
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-DIRECTORY = click.Path(file_okay=False, path_type=Path)
-FILE = click.Path(dir_okay=False, path_type=Path)
+DIRECTORY = UserPath(file_okay=False, path_type=Path)
+FILE = UserPath(dir_okay=False, path_type=Path)
 EXISTING = click.Path(exists=True, path_type=Path)
 quick = click.option("--quick", is_flag=True, help="Detect failures in seconds instead of minutes.")
 dashboard = click.option(
@@ -217,7 +217,7 @@ joining = together(
     click.option(
         "--pki",
         required=True,
-        type=click.Path(exists=True, file_okay=False, path_type=Path),
+        type=UserPath(exists=True, file_okay=False, path_type=Path),
         help="The certificate directory created by `pki init` and `pki issue`.",
     ),
     quick,

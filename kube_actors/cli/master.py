@@ -13,7 +13,12 @@ from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_w
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
-from kube_actors.cluster import InvalidConfig, Timings, write_kubeconfig
+from kube_actors.cluster import (
+    InvalidConfig,
+    Timings,
+    check_kubeconfig,
+    write_kubeconfig,
+)
 from kube_actors.cluster.processes import (
     MasterOptions,
     MasterProcess,
@@ -53,6 +58,8 @@ def run_master_process(*, backend: str, **given: Any) -> None:
     kubeconfig: Path = given["kubeconfig"] or data_dir / "kubeconfig"
 
     async def run() -> None:
+        if given["kubeconfig"]:
+            check_kubeconfig(kubeconfig)
         async with master, anyio.create_task_group() as tasks:
             if listen is not None:
                 await serve_master(tasks, master, listen)

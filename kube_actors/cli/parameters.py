@@ -34,6 +34,18 @@ class InputPath(click.Path):
         return super().convert(value, param, ctx)
 
 
+class UserPath(click.Path):
+    """A click parameter type for a path in which ``~`` is expanded, also in ``--option=~/file``."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Expand the path before it is checked."""
+        if str(value).startswith("~"):
+            from kube_actors.serialization import expand_home
+
+            value = str(expand_home(value))
+        return super().convert(value, param, ctx)
+
+
 class Manifest(InputPath):
     """A click parameter type for a manifest: a path, or its objects written out in braces."""
 

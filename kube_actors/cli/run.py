@@ -20,6 +20,7 @@ from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
+from kube_actors.cluster import check_kubeconfig, in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kind_replacement import (
     client_environment,
     describe_cluster,
@@ -85,7 +86,7 @@ class _Run:
         with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
-                await self._run_in_cluster(self._options["kubeconfig"] or kubeconfig)
+                await self._run_in_cluster(kubeconfig)
                 tasks.cancel_scope.cancel()
 
     async def _handle_signals(self, signals: AsyncIterator[int], start: anyio.CancelScope) -> None:
@@ -102,9 +103,14 @@ class _Run:
         if not options.is_given("isolation"):
             remedy = "pass --isolation none to accept that, or --runtime simulated"
             require_isolation(cluster.config, remedy)
+        if named := options["kubeconfig"]:
+            check_kubeconfig(named)
         async with cluster, AsyncExitStack() as stack:
-            cluster.write_kubeconfig(kubeconfig)
-            lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
+            # The command gets a file of its own: in a shared one, anybody may switch the context.
+            write_kubeconfig(kubeconfig, cluster.kubeconfig)
+            if named:
+                stack.enter_context(in_kubeconfig(named, cluster.kubeconfig, switch_back=True))
+            lines = await options.serve_extras(cluster, (named or kubeconfig).parent, stack)
             for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
                 echo(f"kube-actors: {line}", err=True)
             await prepare_for_tests(cluster)

@@ -59,7 +59,7 @@ from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP
 @click.option(
     "--kubeconfig",
     type=flags.FILE,
-    help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig or .kube-actors/kubeconfig].",
+    help="The kubeconfig to merge into [default: DATA_DIR/kubeconfig or .kube-actors/kubeconfig].",
 )
 @flags.quick
 @click.option(
@@ -143,7 +143,7 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
         pod_network={"default": "auto"},
         listen={"default": "127.0.0.1:0"},
         log_level={"default": "error"},
-        kubeconfig={"help": "Where to write the kubeconfig [default: a temporary file]."},
+        kubeconfig={"help": "Also add the cluster to this kubeconfig."},
         isolation={
             "help": "Let pods run without namespaces: always (none), or where the machine has "
             "none (auto) [default: refuse to].",
@@ -190,7 +190,7 @@ def run(**options: Any) -> None:
 @click.option(
     "--kubeconfig",
     type=flags.FILE,
-    help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig].",
+    help="The kubeconfig to merge into [default: DATA_DIR/kubeconfig].",
 )
 @flags.dashboard
 @flags.etcd_listener

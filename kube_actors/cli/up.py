@@ -14,6 +14,7 @@ from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal, wait_for_signal
 from kube_actors.cluster import (
     Cluster,
+    check_kubeconfig,
 )
 from kube_actors.cluster.kind_replacement import describe_pods, describe_size, describe_switches
 from kube_actors.host import runs_processes
@@ -27,6 +28,8 @@ def run_up(*, backend: str, **options: Any) -> None:
 async def _up(options: ClusterOptions) -> None:
     kubeconfig = options["kubeconfig"] or (options["data_dir"] or DEFAULT_DIRECTORY) / "kubeconfig"
     cluster = options.cluster()
+    if options["kubeconfig"]:
+        check_kubeconfig(kubeconfig)
     async with until_signal() as tasks:
         tasks.start_soon(exit_when_out_of_memory)
         async with cluster, AsyncExitStack() as stack:

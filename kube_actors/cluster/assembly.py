@@ -2,7 +2,13 @@
 
 import os
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, asynccontextmanager, contextmanager, nullcontext
+from contextlib import (
+    AbstractContextManager,
+    ExitStack,
+    asynccontextmanager,
+    contextmanager,
+    nullcontext,
+)
 from functools import cached_property, partial
 from pathlib import Path
 from random import Random
@@ -148,6 +154,7 @@ class Assembly(Lifecycle):
             _raising_livelock(),
             self._loop.hosting(self),
             cluster_directory(self.config.data_dir) as self._files,
+            ExitStack() as self._kubeconfigs,
             self._shutdown.kept_in(self.config.data_dir),
             serving(at_once),
             self._following_processes(),

@@ -49,8 +49,8 @@ from kube_actors.cluster.faults import cached, change_faults, run_verb
 from kube_actors.cluster.keys import (
     ADMIN_GROUP,
     ADMIN_USER,
-    write_kubeconfig,
 )
+from kube_actors.cluster.kubeconfig_file import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.node import kwok_child
 from kube_actors.cluster.readiness import (
@@ -344,7 +344,17 @@ class Cluster(Assembly, PodStreaming, Checks):
         return self.faults.troubles
 
     def write_kubeconfig(self, path: str | Path) -> Path:
-        """Write the admin kubeconfig to ``path``, readable only by its owner; return the path."""
+        """Add the cluster to a kubeconfig file as its current context, and return the path.
+
+        Other clusters in the file stay, and only its owner can read it. If there are any when a
+        cluster without ``data_dir`` stops, its entries are removed again.
+
+        Raises:
+            OSError: The file cannot be written, or is not a kubeconfig.
+        """
+        if self.config.data_dir is None:
+            config = self.kubeconfig
+            return self._kubeconfigs.enter_context(in_kubeconfig(Path(path), config))
         return write_kubeconfig(Path(path), self.kubeconfig)
 
     async def snapshot(self) -> bytes:

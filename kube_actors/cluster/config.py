@@ -28,6 +28,7 @@ from kube_actors.node.images import Image, PythonImage, resolve_user
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
+from kube_actors.serialization import expand_home
 
 NODES_MAX = 1_000_000
 """A larger count is a mistake, which would fill the memory before anything could report it."""
@@ -208,7 +209,7 @@ def _tuple(value: Any) -> Any:
 
 def _path(value: Any) -> Path | None:
     check_argument(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
-    return None if value is None else Path(value).resolve()
+    return None if value is None else expand_home(value).resolve()
 
 
 def _raft(value: Any) -> RaftOptions | None:

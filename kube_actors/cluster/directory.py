@@ -25,6 +25,8 @@ SCRATCH = "kube-actors-"
 # Other kinds of lock do not see flock, so a Python without it would sweep running clusters.
 MARK = "scratch" if find_spec("fcntl") else "scratch.lock"
 """Name of the lock file in a temporary directory; persistent directories use another name."""
+_REPLACED = ("shutdown", "quorum", "protocol", "nodes/*/pods/*", "store/*.new", "store/*/*.new")
+"""What a cluster replaces or deletes in its data directory, whatever it holds."""
 
 
 class DataDirectoryError(OSError):
@@ -52,7 +54,7 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
             if os.getpid() == owner:
                 remove_tree(scratch)
         return
-    if problem := format_problem(data_dir):
+    if problem := format_problem(data_dir) or _foreign_files(data_dir):
         raise DataDirectoryError(problem)
     lock = _hold(data_dir)
     try:
@@ -80,6 +82,17 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
         with output_directory(data_dir, private=True, last=store.name) as staged:
             record_master_count(staged, masters)
             yield staged / store.name
+
+
+def _foreign_files(directory: Path) -> str:
+    """Name a file that a first start in this directory would destroy; empty if there is none."""
+    if any(os.path.isfile(directory / name) for name in ("lock", FORMAT_FILE, "masters")):
+        return ""
+    with suppress(OSError):  # Opening the directory reports it.
+        for pattern in _REPLACED:
+            for path in directory.glob(pattern):
+                return f"a cluster would delete {path}: move it, or choose another data directory"
+    return ""
 
 
 def sweep_scratch() -> None:

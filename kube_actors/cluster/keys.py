@@ -4,9 +4,9 @@ They are generated once and stored in the data directory, so a kubeconfig stays 
 restarts. Without a data directory they last as long as the cluster.
 """
 
+import errno
 import hashlib
 from pathlib import Path
-from typing import Any
 
 import attrs
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
@@ -22,7 +22,12 @@ from kube_actors.apiserver.auth import (
     issue_server,
     load_key,
 )
-from kube_actors.serialization import decode_text, make_private_directory, write_private
+from kube_actors.serialization import (
+    OutputError,
+    decode_text,
+    make_private_directory,
+    write_private,
+)
 
 ADMIN_USER = "kubernetes-admin"
 ADMIN_GROUP = "system:masters"
@@ -127,6 +132,7 @@ def load_or_make(
                 "directory to generate new ones, which invalidates old kubeconfigs and tokens"
             ) from error
     keys = make_keys(hosts, now_s=now_s, entropy=entropy)
+    check_replaceable(directory, ("ca.crt", "ca.key", "sa.key"), keys.authority)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)
     write_private(directory / "ca.key", keys.authority.key_pem)
     write_private(directory / "sa.key", keys.service_account_key_pem)
@@ -147,11 +153,23 @@ def keys_for(
     return make_keys(hosts, now_s=now_s, entropy=entropy)
 
 
-def write_kubeconfig(path: Path, kubeconfig: dict[str, Any]) -> Path:
-    """Write a kubeconfig that only its owner can read, as it holds a key. Raises OSError."""
-    import yaml
+def is_own_certificate(pem: bytes) -> bool:
+    """Check by its issuer's name whether this package made a certificate. It proves no trust."""
+    try:
+        return "CN=kube-actors-" in KeyPair(pem, b"").certificate().issuer.rfc4514_string()
+    except ValueError:
+        return False
 
-    make_private_directory(path.parent)
-    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
-    write_private(path, yaml.dump(kubeconfig, Dumper=dumper, sort_keys=False).encode())
-    return path
+
+def check_replaceable(directory: Path, names: tuple[str, ...], authority: KeyPair) -> None:
+    """Raise OutputError unless a set of keys is absent, or an earlier start wrote it.
+
+    The first of ``names`` that exists decides, so certificates come before their keys. The file
+    ``block`` marks a directory of ``pki init``, whose authority other processes rely on.
+    """
+    path = next((directory / name for name in names if (directory / name).exists()), None)
+    if path is None or (pem := path.read_bytes()) == authority.certificate_pem:
+        return
+    if not is_own_certificate(pem) or (directory / "block").exists():
+        problem = "it belongs to another PKI; move it, or choose another directory"
+        raise OutputError(errno.EEXIST, problem, str(path))

@@ -8,7 +8,16 @@ from kube_actors.operators.causes import Cause
 from kube_actors.operators.definition import InvalidTest
 from kube_actors.operators.record import INVARIANTS
 from kube_actors.operators.verdict import Diagnosis, Verdict
-from kube_actors.serialization import InputError, printable, read_text, shown
+from kube_actors.serialization import (
+    ANY_FILE,
+    InputError,
+    expand_home,
+    is_stream,
+    printable,
+    read_text,
+    shown,
+    write_output,
+)
 
 _ENTRY = re.compile(r"(?:id:\s*)?(([a-z-]+)-[0-9a-f]{8})")
 _HEADER = "# Findings of `kube-actors test` that do not fail it. Delete a line once it is fixed.\n"
@@ -20,7 +29,7 @@ def read_accepted(path: str | Path | None) -> frozenset[str]:
         return frozenset()
     identifiers = set()
     try:
-        for number, line in enumerate(re.split(r"\r\n?|\n", read_text(Path(path))), 1):
+        for number, line in enumerate(re.split(r"\r\n?|\n", read_text(expand_home(path))), 1):
             if not (entry := line.partition("#")[0].strip()):
                 continue
             match = _ENTRY.fullmatch(entry.lower())
@@ -38,10 +47,11 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
 
     The file is created if it does not exist. Raises InvalidTest or OSError.
     """
-    path = Path(path)
+    path = expand_home(path)
     known: frozenset[str] = frozenset()
     text = _HEADER
-    if path.exists():
+    exists = path.exists() and not is_stream(path)
+    if exists:
         known = read_accepted(path)
         text = read_text(path)
     lines = {
@@ -50,9 +60,9 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
         for identifier in finding.ids
         if identifier not in known
     }
-    if lines or not path.exists():
+    if lines or not exists:
         ending = "\n" if text and not text.endswith("\n") else ""
-        path.write_bytes((text + ending + "".join(lines.values())).encode())
+        write_output(path, text + ending + "".join(lines.values()), ANY_FILE)
     return len(lines)
 
 

@@ -31,6 +31,15 @@ from kube_actors.operators.record import INVARIANTS, LogLine, Remark, is_write
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.timeline import Entry, changed_fields, entries_of, recording_of
 from kube_actors.operators.verdict import Diagnosis, Verdict
+from kube_actors.serialization import (
+    ANY_FILE,
+    EMPTY_FILE,
+    FileKind,
+    check_output,
+    expand_home,
+    output_kinds,
+    write_attachment,
+)
 
 _DIFFERENCES_MAX = 30
 _LAUNCHERS = ("env", "exec", "go", "run")
@@ -47,8 +56,7 @@ def write_report(
     as JSON lines, the log, the simulator's timeline page and a Perfetto trace. Without
     ``is_complete``, the report says that the search was stopped, and is not green.
     """
-    directory = Path(directory)
-    directory.mkdir(parents=True, exist_ok=True)
+    directory = expand_home(directory)
     kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
     diagnoses = {
         f"{kind}-{number}": diagnosis
@@ -60,15 +68,13 @@ def write_report(
         **diagnoses,
     }.items():
         lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in diagnosis.record.lines)
-        (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
         recording = recording_of(diagnosis.record, diagnosis.divergence)
-        files = {
-            "html": html.render(recording, title=f"{title}: {name}", command=diagnosis.replay),
-            "perfetto.json": perfetto.render(recording),
-            "log": diagnosis.record.log,
-        }
-        for suffix, text in files.items():
-            (directory / f"{name}.{suffix}").write_text(text, "utf-8")
+        page = html.render(recording, title=f"{title}: {name}", command=diagnosis.replay)
+        trace = directory / f"{name}.perfetto.json"
+        write_attachment(directory / f"{name}.log", diagnosis.record.log, _log_kind(trace))
+        write_attachment(trace, perfetto.render(recording), output_kinds.PERFETTO)
+        write_attachment(directory / f"{name}.html", page, output_kinds.PAGE)
+        write_attachment(directory / f"{name}.jsonl", b"".join(lines), output_kinds.REQUESTS)
     links = [Text(name.replace("-", " "), href=f"#{name}") for name in diagnoses]
     blocks: list[Block] = [
         Links(links) if len(links) > 1 else "",
@@ -78,6 +84,15 @@ def write_report(
     evidence = verdict.evidence if verdict.test else None
     report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
     return report.write(directory, _cases(verdict), is_complete=is_complete)
+
+
+def _log_kind(trace: Path) -> FileKind:
+    """Return what a log may replace. It has no format, so it is ours if its run's trace is."""
+    try:
+        check_output(trace, output_kinds.PERFETTO)
+    except FileExistsError:
+        return EMPTY_FILE
+    return ANY_FILE if trace.exists() else EMPTY_FILE
 
 
 def operator_name(test: OperatorTest) -> str:

@@ -26,6 +26,7 @@ from kube_actors.replicated.outcomes import Outcomes, save_outcomes
 from kube_actors.replicated.peers import NODES_MAX, node_of
 from kube_actors.replicated.replica_actor import ReplicaActor
 from kube_actors.replicated.streams import Change
+from kube_actors.serialization import expand_home
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -84,7 +85,7 @@ class Replicated(Generic[T]):
         if type(version) is not int or version < 1:
             raise LabError(f"version must be an integer from 1 on, not {version!r}")
         self._create_machine = partial(Machine, factory, version, migrate)
-        self._directory = Path(data_dir)
+        self._directory = expand_home(Path(data_dir))
         tick_s = election_timeout_s / RaftConfig(id=node).election_ticks
         self._settings = Settings(node, len(peers), tick_s, snapshot_entries, joins=join)
         self._running: ReplicaActor | None = None

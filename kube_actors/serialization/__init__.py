@@ -12,6 +12,7 @@ program's, and readable only by its owner if it holds a secret.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.compat_hooks import old_names
+from kube_actors.serialization import output_kinds
 from kube_actors.serialization.converter import StrictConverter, camel_case
 from kube_actors.serialization.documents import (
     FILE_VALUES_MAX,
@@ -32,9 +33,12 @@ from kube_actors.serialization.output_files import (
     expand_home,
     is_stream,
     open_output,
+    open_replacement,
     output_directory,
+    write_attachment,
     write_output,
     write_private,
+    write_temporary,
 )
 from kube_actors.serialization.private_files import (
     make_private_directory,
@@ -104,6 +108,10 @@ __all__ = [
     "open_output",
     "output_directory",
     "write_output",
+    "write_attachment",
+    "write_temporary",
+    "open_replacement",
+    "output_kinds",
     "write_private",
 ]
 

@@ -9,6 +9,7 @@ content is complete. Every failure is an ``OutputError``.
 
 import errno
 import itertools
+import logging
 import os
 import re
 import shutil
@@ -28,6 +29,8 @@ from kube_actors.serialization.private_files import (
     mount_points,
     remove_tree,
 )
+
+logger = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
@@ -78,6 +81,27 @@ def write_output(
     return expand_home(path)
 
 
+def write_attachment(path: Path, content: str | bytes, replaces: FileKind) -> Path:
+    """Write a file whose name we choose during a run, when it is too late to refuse.
+
+    If another program's file has the name, ``NAME.kube-actors.SUFFIX`` is used from then on.
+    Returns the path that was written. Raises OutputError.
+    """
+    other = expand_home(path).with_suffix(f".kube-actors{path.suffix}")
+    if not (os.path.exists(other) and os.path.exists(expand_home(path))):
+        with suppress(FileExistsError):
+            return write_output(path, content, replaces)
+    logger.warning("%s is another program's file: writing %s instead", path, other)
+    return write_output(other, content, ANY_FILE)
+
+
+def write_temporary(prefix: str, suffix: str, text: str) -> Path:
+    """Write a new file in the temporary directory, for output that the user gave no path for."""
+    descriptor, name = tempfile.mkstemp(suffix, prefix)
+    os.close(descriptor)
+    return write_output(name, text, EMPTY_FILE)
+
+
 @contextmanager
 def open_output(
     path: str | Path, replaces: FileKind, *, private: bool = False
@@ -104,8 +128,12 @@ def open_output(
         else:
             target = Path(os.path.realpath(path))
             _make_directory(target.parent, private)
-            with _replacing(target, private, is_exclusive=replaces is EMPTY_FILE) as file:
+            old = _status(target)
+            mode = FILE_MODE if private or old else 0o666
+            with open_replacement(target, mode, is_new=replaces is EMPTY_FILE and not old) as file:
                 yield file
+                if old:
+                    _inherit(file.fileno(), old, target.parent, private)
                 _check_destination(target, replaces)
 
 
@@ -161,13 +189,37 @@ def write_private(path: Path, data: bytes) -> None:
 
     No user named this path, so a link there is replaced, not followed. Raises OSError.
     """
-    with _replacing(path, private=True) as file:
+    with open_replacement(path, FILE_MODE) as file:
         file.write(data)
 
 
+@contextmanager
+def open_replacement(path: Path, mode: int, *, is_new: bool = False) -> Iterator[BinaryIO]:
+    """Yield a file that atomically takes the name ``path``, even from a link. Raises OSError.
+
+    With ``is_new``, the name must not exist.
+    """
+    flags = os.O_RDWR | os.O_CREAT | os.O_EXCL
+    temporary, descriptor = _create_temporary(path, lambda name: open_file(name, flags, mode))
+    try:
+        with open(descriptor, "w+b") as file:
+            yield file
+            file.flush()
+            sync_file(descriptor)
+        if not (is_new and _link(temporary, path)):
+            temporary.replace(path)
+    finally:
+        with suppress(OSError):
+            temporary.unlink()
+    _sync_names(path.parent)
+
+
 def expand_home(path: str | Path) -> Path:
-    """Expand a leading ``~``, which a shell leaves alone in ``--option=~/file``."""
-    return Path(os.path.expanduser(path))
+    """Expand a leading ``~``, which a shell leaves alone in ``--option=~/file``.
+
+    A directory that exists under the literal name is kept, since it may hold a cluster's data.
+    """
+    return Path(path if os.path.isdir(path) else os.path.expanduser(path))
 
 
 def is_stream(path: Path) -> bool:
@@ -274,26 +326,6 @@ def _create_temporary(beside: Path, create: Callable[[Path], T]) -> tuple[Path, 
         path = beside.with_name(f".{beside.name[:40]}.{os.getpid()}-{next(_serials)}.new")
         with suppress(FileExistsError):
             return path, create(path)
-
-
-@contextmanager
-def _replacing(target: Path, private: bool, *, is_exclusive: bool = False) -> Iterator[BinaryIO]:
-    old = None if target.is_symlink() else _status(target)
-    flags, mode = os.O_RDWR | os.O_CREAT | os.O_EXCL, FILE_MODE if private or old else 0o666
-    temporary, descriptor = _create_temporary(target, lambda name: open_file(name, flags, mode))
-    try:
-        with open(descriptor, "w+b") as file:
-            yield file
-            file.flush()
-            if old:
-                _inherit(descriptor, old, target.parent, private)
-            sync_file(descriptor)
-        if old or not is_exclusive or not _link(temporary, target):
-            temporary.replace(target)
-    finally:
-        with suppress(OSError):
-            temporary.unlink()
-    _sync_names(target.parent)
 
 
 def _link(source: Path, target: Path) -> bool:

@@ -215,7 +215,7 @@ class BlockingCluster(BlockingVerbs):
         return self.cluster.url
 
     def write_kubeconfig(self, path: str | Path) -> Path:
-        """Write the admin kubeconfig to ``path``, readable only by its owner; return the path."""
+        """Add the cluster to a kubeconfig file; see ``Cluster.write_kubeconfig``."""
         return self.cluster.write_kubeconfig(path)
 
     def export_kubeconfig(self, path: str | Path = "kubeconfig") -> Path:

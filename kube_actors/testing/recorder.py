@@ -22,6 +22,10 @@ from kube_actors.campaign.report import html
 from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, WatchBatch
 from kube_actors.faults import Traced
 from kube_actors.selftest.cluster import Change, ClusterSimulation
+from kube_actors.serialization import (
+    output_kinds,
+    write_attachment,
+)
 
 
 class OperatorRecorder:
@@ -112,7 +116,7 @@ class OperatorRecorder:
         verdict = operators.Verdict(fault_free.record, operators.Mask(), found, runs=1, broken=1)
         operators.write_report(verdict, folder, title := f"seed {record.seed}")
         page = html.render(self.recording, title=title, command=replay)
-        (folder / "finding-1.html").write_text(page, encoding="utf-8")
+        write_attachment(folder / "finding-1.html", page, output_kinds.PAGE)
 
 
 def _presentable(obj: Object | None) -> Object | None:

@@ -7,7 +7,6 @@ several writers in one process.
 
 import os
 import re
-import stat
 import threading
 from datetime import UTC, datetime
 from functools import partial
@@ -18,7 +17,14 @@ from attrs.validators import ge
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor.loop import run_in_thread_or_inline
-from kube_actors.serialization import make_private_directory, private_opener
+from kube_actors.serialization import (
+    check_output,
+    expand_home,
+    is_stream,
+    make_private_directory,
+    output_kinds,
+    private_opener,
+)
 
 _STAMP = "%Y-%m-%dT%H-%M-%S"
 _STAMPED = re.compile(r"(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.(\d{3})", re.ASCII)
@@ -41,7 +47,7 @@ class LogFile:
     """
 
     def __init__(self, path: Path, limits: LogLimits | None = None) -> None:
-        self.path = Path(path).absolute()
+        self.path = expand_home(path).absolute()
         self._limits = limits or LogLimits()
         self._descriptor: int | None = None
         self._size = 0
@@ -77,11 +83,15 @@ class LogFile:
                 self._descriptor = None
 
     def _open(self) -> None:
+        self._regular = not is_stream(self.path)
+        if self._regular:
+            # Rotation renames the file, not a link to it.
+            self.path = Path(os.path.realpath(self.path))
+            if self.path.suffix != ".log":  # Appending does no harm to another program's log.
+                check_output(self.path, output_kinds.AUDIT_LOG)
         make_private_directory(self.path.parent)
         self._descriptor = private_opener(self.path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        found = os.fstat(self._descriptor)
-        self._size = found.st_size
-        self._regular = stat.S_ISREG(found.st_mode)
+        self._size = os.fstat(self._descriptor).st_size
 
     def _put(self, lines: list[bytes]) -> None:
         assert self._descriptor is not None

@@ -15,6 +15,11 @@ from kube_actors.campaign.finding import Finding
 from kube_actors.campaign.report import junit
 from kube_actors.campaign.report.templates import render_template
 from kube_actors.faults import Evidence
+from kube_actors.serialization import (
+    check_output,
+    output_kinds,
+    write_output,
+)
 
 Block: TypeAlias = (
     "str | Text | Links | Code | Table | Grid | Timeline | Events | Columns | Section | Finding"
@@ -168,8 +173,8 @@ class Report:
             stopped = evolve(self, verdict=f"stopped early; {self.verdict}", passed=False)
             rest = junit.Case("the remaining runs", error="the campaign was stopped early")
             return stopped.write(directory, [*cases, rest], suite)
-        directory.mkdir(parents=True, exist_ok=True)
-        (directory / "junit.xml").write_text(junit.render(suite or self.title, cases), "utf-8")
-        page = directory / "report.html"
-        page.write_text(self.render(), "utf-8")
-        return page
+        check_output(directory / "report.html", output_kinds.PAGE)
+        write_output(
+            directory / "junit.xml", junit.render(suite or self.title, cases), output_kinds.JUNIT
+        )
+        return write_output(directory / "report.html", self.render(), output_kinds.PAGE)

@@ -9,6 +9,7 @@ from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output_paths import check_outputs
 
 if TYPE_CHECKING:
     from kube_actors.lab import Results
@@ -38,6 +39,7 @@ def compare(
     """
     from kube_actors import lab
     from kube_actors.cli.progress import ProgressBar
+    from kube_actors.serialization import output_kinds, write_output
 
     _check_files(files)
     with as_usage_error(ValueError), ProgressBar(0, "runs") as bar:
@@ -50,24 +52,25 @@ def compare(
         definition = lab.Experiment.read(experiment, protocols)
         results = lab.compare(definition, seeds=chosen, jobs=jobs, on_run=show)
     is_violated = _print(results)
-    try:
-        for path, text in ((files["csv"], results.to_csv), (files["json"], results.to_json)):
-            if path is not None:
-                path.write_text(text(), encoding="utf-8")
-        if files["plot"] is not None:
-            results.plot(files["plot"])
-    except OSError as error:
-        raise click.UsageError(f"{error.filename}: {error.strerror}") from error
+    if files["csv"] is not None:
+        write_output(files["csv"], results.to_csv(), output_kinds.RESULTS_CSV)
+    if files["json"] is not None:
+        write_output(files["json"], results.to_json(), output_kinds.RESULTS_JSON)
+    if files["plot"] is not None:
+        results.plot(files["plot"])
     raise SystemExit(int(is_violated))
 
 
 def _check_files(files: dict[str, Path | None]) -> None:
     """Reject what would otherwise fail only after all the runs."""
     from kube_actors._base.dependencies import require_extra
+    from kube_actors.serialization import output_kinds
 
-    for name, path in files.items():
-        if path is not None and not path.parent.is_dir():
-            raise click.UsageError(f"--{name}: {path.parent} is not a directory")
+    check_outputs(
+        csv=(files["csv"], output_kinds.RESULTS_CSV),
+        json=(files["json"], output_kinds.RESULTS_JSON),
+        plot=(files["plot"], output_kinds.PLOT),
+    )
     if files["plot"] is not None:
         if files["plot"].suffix.lower() not in _PLOT_SUFFIXES:
             raise click.UsageError(f"--plot: the name must end in {', '.join(_PLOT_SUFFIXES)}")

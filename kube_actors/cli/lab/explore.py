@@ -11,7 +11,7 @@ from kube_actors.cli.flags import F
 from kube_actors.cli.lab.step import offer_trace
 from kube_actors.cli.lab.subject import subject_options
 from kube_actors.cli.output import echo, echo_report, is_terminal, show_progress
-from kube_actors.cli.parameters import Duration, is_given, parse_assignments
+from kube_actors.cli.parameters import Duration, UserPath, is_given, parse_assignments
 
 if TYPE_CHECKING:
     from kube_actors.lab import Bounds, Exploration, Progress
@@ -60,7 +60,11 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
     show_default=True,
     help="Give up when the search needs this many MiB.",
 )
-@click.option("--trace", type=Path, help="The file for a counterexample; by default a new one.")
+@click.option(
+    "--trace",
+    type=UserPath(path_type=Path),
+    help="The file for a counterexample; by default a new one.",
+)
 def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     """Search every state of PROTOCOL, a name or file.py:Class, within bounds.
 

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.errors import as_usage_error
+from kube_actors.cli.flags import DIRECTORY
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output_paths import make_report_directory
 from kube_actors.cli.parameters import InputPath, Number
 
 if TYPE_CHECKING:
@@ -45,7 +47,7 @@ _ATTEMPTS_MIN = 20
 @click.option("--schedule", type=InputPath(), help="A schedule file instead of generated faults.")
 @click.option(
     "--report",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=DIRECTORY,
     help="A directory for the report, the schedule and each node's stderr.",
 )
 def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> None:
@@ -53,6 +55,7 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
     from kube_actors.faults import Schedule
     from kube_actors.lab import Setup
     from kube_actors.lab.maelstrom import maelstrom_schedule, maelstrom_workload, run_maelstrom
+    from kube_actors.serialization import output_kinds, write_attachment
 
     given["faults"] = ",".join(given["faults"])
     if given["schedule"] and given["faults"]:
@@ -75,8 +78,8 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
         for entry in schedule.entries:
             echo(f"  {entry}")
         if report is not None:
-            report.mkdir(parents=True, exist_ok=True)
-            (report / "schedule.json").write_text(schedule.to_text(), encoding="utf-8")
+            make_report_directory(report)
+            write_attachment(report / "schedule.json", schedule.to_text(), output_kinds.SCHEDULE)
         with (
             tempfile.TemporaryDirectory(prefix="kube-actors-maelstrom-") as temporary,
             warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught,

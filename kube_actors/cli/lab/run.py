@@ -1,7 +1,6 @@
 """``kube-actors lab run``: simulate a protocol with many seeds, and save any violation's trace."""
 
 import shlex
-import tempfile
 from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -197,6 +196,7 @@ def _save_finding(
     from attrs import evolve
 
     from kube_actors.campaign.report import html
+    from kube_actors.serialization import output_kinds, write_attachment, write_temporary
 
     words = ["kube-actors", "lab", "run", protocol, "--seed", str(finding.seed)]
     words += [
@@ -212,20 +212,17 @@ def _save_finding(
         )
     if report is None:
         if finding.is_variant:
-            with tempfile.NamedTemporaryFile(
-                "w", encoding="utf-8", prefix="lab-schedule-", suffix=".json", delete=False
-            ) as file:
-                file.write(finding.schedule.to_text())
-            given = given | {"faults": "", "schedule": file.name}
+            saved = write_temporary("lab-schedule-", ".json", finding.schedule.to_text())
+            given = given | {"faults": "", "schedule": saved}
         words += [f"--{name}={given[name]}" for name in ("faults", "schedule") if given[name]]
         echo(f"To save its schedule and report: {shlex.join(words)} --report DIRECTORY")
         return shlex.join(words)
     schedule, page = (report / f"seed-{finding.seed}.{end}" for end in ("schedule.json", "html"))
+    schedule = write_attachment(schedule, finding.schedule.to_text(), output_kinds.SCHEDULE)
     command = shlex.join([*words, "--schedule", str(schedule), "--shrink-time=0"])
-    schedule.write_text(finding.schedule.to_text(), encoding="utf-8")
     details, title = finding.replay, f"{protocol}, seed {finding.seed}"
     text = html.render(details.recording, title=title, command=command, logs=details.logs())
-    page.write_text(text, encoding="utf-8")
+    page = write_attachment(page, text, output_kinds.PAGE)
     echo(f"Report: {page}", f"To replay it: {command}")
     return command
 

@@ -1,8 +1,6 @@
 """``kube-actors lab step``: serve a web page for stepping through a consensus protocol."""
 
-import os
 import shlex
-import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -103,19 +101,20 @@ def offer_trace(trace: "Trace", path: Path | None, shrink_s: float = _SHRINK_S) 
     run is shrunk first, and the full one is saved beside ``path``.
     """
     from kube_actors.lab import LabError
+    from kube_actors.serialization import is_stream, output_kinds, write_attachment, write_temporary
 
     full, trace = trace, _shrink(trace, shrink_s) if trace.subject.recorded and shrink_s else trace
     if path is not None:
         try:
             trace.write(path)
-            if trace is not full:
-                full.write(path.with_suffix(".full.json"))
-        except LabError as error:
+            if trace is not full and not is_stream(path):
+                write_attachment(
+                    path.with_suffix(".full.json"), full.to_text(), output_kinds.LAB_TRACE
+                )
+        except (LabError, OSError) as error:
             echo(str(error), err=True)
             path = None
     if path is None:
-        descriptor, name = tempfile.mkstemp(prefix="lab-trace-", suffix=".json")
-        os.close(descriptor)
-        trace.write(path := Path(name))
+        path = write_temporary("lab-trace-", ".json", trace.to_text())
     code = [trace.subject.name] if ":" in trace.subject.name else []
     echo(f"To step through it: kube-actors lab step {shlex.join([*code, '--trace', str(path)])}")

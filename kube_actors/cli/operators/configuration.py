@@ -226,13 +226,13 @@ def _as_file(option: str, value: str) -> str:
 
     from kube_actors.api.manifest import dump_yaml
     from kube_actors.operators.deployment import render
+    from kube_actors.serialization import ANY_FILE, write_output
 
     if len(value) <= _INLINE_MAX or not value.startswith("{"):
         return value
     path = _INPUTS / f"{option}-{sha256(value.encode()).hexdigest()[:8]}.yaml"
     try:
-        _INPUTS.mkdir(exist_ok=True)
-        path.write_text("---\n".join(map(dump_yaml, render(value))), encoding="utf-8")
+        write_output(path, "---\n".join(map(dump_yaml, render(value))), ANY_FILE)
     except OSError:
         return value
     return path.as_posix()
@@ -343,8 +343,11 @@ def _file_text(ctx: click.Context) -> str:
 
 
 def _save(ctx: click.Context, text: str) -> None:
+    from kube_actors.serialization import ANY_FILE, write_output
+
     try:
-        DEFAULT_FILE.write_text(text, encoding="utf-8")
+        # A file that exists was read, and its options are in the text.
+        write_output(DEFAULT_FILE, text, ANY_FILE)
     except OSError as error:
         ctx.fail(f"--save-config: {DEFAULT_FILE} cannot be written: {error.strerror}")
     echo(f"saved to {DEFAULT_FILE}", err=True)

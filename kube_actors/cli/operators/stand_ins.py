@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from kube_actors.cli.flags import together
+from kube_actors.cli.flags import FILE, together
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import InputPath
 
@@ -18,7 +18,7 @@ stand_in_options = together(
     ),
     click.option(
         "--save-stand-ins",
-        type=click.Path(dir_okay=False, path_type=Path),
+        type=FILE,
         help="Make one run, and write a --stand-ins file with the calls that had no response.",
     ),
     click.option(
@@ -37,14 +37,19 @@ def suggest_stand_ins(fault_free: "Record") -> None:
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:
     """Write the test's stand-ins and a skeleton of the missing ones. Raises ValueError, OSError."""
     from kube_actors.operators import draft_stand_ins
+    from kube_actors.serialization import ANY_FILE, EMPTY_FILE, check_output, write_output
 
     given = test.arguments.get("stand_ins")
-    if path.exists() and not (given and path.samefile(given)):
-        raise ValueError(f"{path} exists: to add to it, give it with --stand-ins too")
+    is_extended = given and path.exists() and path.samefile(given)
+    replaces = ANY_FILE if is_extended else EMPTY_FILE
+    try:
+        check_output(path, replaces)
+    except FileExistsError:
+        raise ValueError(f"{path} exists: to add to it, give it with --stand-ins too") from None
     text, added = draft_stand_ins(test)
     show_progress("", err=True)
     if not added:
         echo("the operator made no HTTP or exec call that lacks a response: nothing was written")
         return
-    path.write_text(text, encoding="utf-8")
+    write_output(path, text, replaces)
     echo(f"new rules in {path}: {added}. Fill in their responses, and run with --stand-ins {path}")

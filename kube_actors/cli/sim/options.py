@@ -79,19 +79,6 @@ def _describe(error: Exception) -> str:
     return f"{type(error).__name__}: {text} ({last.filename}, line {last.lineno})"
 
 
-def check_writable(path: Path) -> None:
-    """Make the directory of a file that will be written. Raises UsageError if it cannot be."""
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        there = path.exists()
-        with path.open("a"):
-            pass
-        if not there:
-            path.unlink()
-    except OSError as error:
-        raise click.UsageError(f"{path} cannot be written: {error.strerror}") from None
-
-
 def find_variants(
     names: Sequence[str], faults: Sequence[str], mutant: str, protocol: str = ""
 ) -> "list[selftest.Variant]":

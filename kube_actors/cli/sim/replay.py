@@ -8,11 +8,11 @@ import click
 from kube_actors import selftest
 from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output_paths import check_outputs
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sim.findings import print_findings, run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
-    check_writable,
     find_variant,
     import_modules,
     import_option,
@@ -58,14 +58,13 @@ def replay(
 ) -> None:
     """Rerun one SEED, optionally writing a report and a trace."""
     from kube_actors.campaign.report import html, perfetto
+    from kube_actors.serialization import output_kinds, write_output
 
     import_modules(modules)
     found = find_variant(scenario, only, mutant, protocol)
     scenario = found.name
     given = read_schedule(schedule, found.scenario)
-    for path in (report, trace):
-        if path is not None:
-            check_writable(path)
+    check_outputs(report=(report, output_kinds.PAGE), trace=(trace, output_kinds.PERFETTO))
     recording = selftest.Recording(scenario, seed) if report or trace else None
     outcome = run_seed(found, seed, given, schedule, recording)
     if faults:
@@ -83,11 +82,10 @@ def replay(
         )
         if report:
             title = f"{scenario} seed {seed}"
-            report.write_text(
-                html.render(recording, title=title, command=command), encoding="utf-8"
-            )
+            page = html.render(recording, title=title, command=command)
+            write_output(report, page, output_kinds.PAGE)
         if trace:
-            trace.write_text(perfetto.render(recording), "utf-8")
+            write_output(trace, perfetto.render(recording), output_kinds.PERFETTO)
     print_findings(outcome)
     if outcome.findings:
         sys.exit(FOUND_EXIT)

@@ -1,6 +1,5 @@
 """HTML reports of a campaign: a summary, and a report, trace and schedule per finding."""
 
-import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -33,6 +32,7 @@ def write_pages(
     """Write a page for the campaign, and a page, a trace and a schedule for each finding."""
     from kube_actors.campaign.report import campaign as campaign_page
     from kube_actors.campaign.report import html, junit, perfetto
+    from kube_actors.serialization import is_stream, output_kinds, write_attachment
 
     results = []
     for run in campaign.found:
@@ -42,15 +42,14 @@ def write_pages(
         href = ""
         if run.digest:  # else the process died or hung: it would do so here as well
             path = directory / f"{name}.schedule"
-            path.write_text(schedule.to_text(), "utf-8")
+            path = write_attachment(path, schedule.to_text(), output_kinds.SCHEDULE)
             recording = selftest.Recording(run.scenario, run.seed)
             scenarios[run.scenario].run(run.seed, schedule=schedule, recording=recording)
             shown = replay(run, str(path))
-            href = f"{name}.html"
-            (directory / href).write_text(
-                html.render(recording, title=name, command=shown), encoding="utf-8"
-            )
-            (directory / f"{name}.trace.json").write_text(perfetto.render(recording), "utf-8")
+            text = html.render(recording, title=name, command=shown)
+            href = write_attachment(directory / f"{name}.html", text, output_kinds.PAGE).name
+            trace = perfetto.render(recording)
+            write_attachment(directory / f"{name}.trace.json", trace, output_kinds.PERFETTO)
             echo(f"{directory / href}: {shown}")
         finding = run.findings[0]
         results.append(
@@ -77,8 +76,8 @@ def write_pages(
     cases = [junit.Case(f"{f.scenario} seed {f.seed}", f.text, details=f.lines()) for f in found]
     cases += [junit.Case(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound)]
     page = report.write(directory, cases, is_complete=not campaign.interrupted)
-    shutil.copyfile(page, directory / "campaign.html")  # Its name in earlier releases.
-    (directory / "campaign.json").write_text(
-        campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest), "utf-8"
-    )
+    if not is_stream(page):  # Earlier releases gave the page this name.
+        write_attachment(directory / "campaign.html", page.read_bytes(), output_kinds.PAGE)
+    summary = campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)
+    write_attachment(directory / "campaign.json", summary, output_kinds.CAMPAIGN)
     echo(f"report: {page}")

@@ -9,11 +9,11 @@ import click
 from kube_actors import selftest
 from kube_actors.cli.flags import FILE
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output_paths import check_outputs
 from kube_actors.cli.parameters import Duration, InputPath
 from kube_actors.cli.sim.findings import run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
-    check_writable,
     find_variant,
     import_modules,
     import_option,
@@ -51,13 +51,14 @@ def shrink(
     protocol: str,
 ) -> None:
     """Find the shortest schedule with which SEED still fails."""
+    from kube_actors.serialization import output_kinds, write_output
+
     end_s = time.monotonic() + time_s
     import_modules(modules)
     found = find_variant(scenario, only, mutant, protocol)
     scenario = found.name
+    check_outputs(out=(out, output_kinds.SCHEDULE))
     outcome = run_seed(found, seed, read_schedule(schedule, found.scenario), schedule, None)
-    if out is not None:
-        check_writable(out)
     if not outcome.findings:
         raise click.UsageError(
             f"seed {seed} of {scenario} violates no invariant: nothing to shrink"
@@ -73,7 +74,7 @@ def shrink(
     if out is None:
         echo_report(smaller.after.to_text())
     else:
-        out.write_text(smaller.after.to_text(), "utf-8")
+        write_output(out, smaller.after.to_text(), output_kinds.SCHEDULE)
         command = selftest.replay_command(
             outcome, str(out), modules, mutant or "", protocol=protocol
         )

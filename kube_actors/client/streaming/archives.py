@@ -12,6 +12,11 @@ from collections.abc import Generator, Iterator
 from pathlib import Path, PurePosixPath
 from typing import IO
 
+from kube_actors.serialization import (
+    expand_home,
+    open_replacement,
+)
+
 PIECE_BYTES = 1 << 20
 
 
@@ -56,6 +61,7 @@ def unpack(archive: IO[bytes], name: str, target: Path) -> None:
     link to a directory is in the way. Raises OSError.
     """
     archive.seek(0)
+    target = expand_home(target)
     # Regardless of the entry's type, or the pod could overwrite the file's siblings.
     target = target / name if target.is_dir() else target
     try:
@@ -111,13 +117,12 @@ def _write(opened: tarfile.TarFile, member: tarfile.TarInfo, path: Path, same: P
     if member.isdir():
         path.mkdir(member.mode & 0o777 | 0o700, exist_ok=True)
         return
-    # Not through a link that was there before.
-    path.unlink(missing_ok=True)
     if same is not None:
+        path.unlink(missing_ok=True)
         os.link(same, path, follow_symlinks=False)
         return
     content = opened.extractfile(member)
     assert content is not None
-    made = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, member.mode & 0o777)
-    with content, open(made, "wb") as file:
+    # Not through a link that was there before.
+    with content, open_replacement(path, member.mode & 0o777) as file:
         shutil.copyfileobj(content, file, PIECE_BYTES)

@@ -15,7 +15,7 @@ import anyio
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.apiserver.http import Limits, serve_connection
 from kube_actors.cluster.etcd.address import EtcdListen
-from kube_actors.cluster.keys import ClusterKeys
+from kube_actors.cluster.keys import ClusterKeys, check_replaceable
 from kube_actors.cluster.processes import PkiDirectory
 from kube_actors.serialization import make_private_directory, write_private
 from kube_actors.store import member_address
@@ -108,6 +108,7 @@ def issue_certificates(
     certificate and key for etcd's root user. Raises PkiError.
     """
     pki = PkiDirectory(directory)
+    check_replaceable(directory, ("ca.crt", f"etcd-{ROOT}.crt", f"etcd-{ROOT}.key"), keys.authority)
     make_private_directory(directory)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)
     for suffix in ("crt", "key"):

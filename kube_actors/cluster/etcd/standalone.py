@@ -32,6 +32,7 @@ from kube_actors.cluster.keys import cluster_number, keys_for
 from kube_actors.cluster.lifecycle import Lifecycle
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
+from kube_actors.serialization import expand_home
 from kube_actors.store import MemberConfig, StoreClient, member_address
 from kube_actors.store.messages import ListMembers
 
@@ -86,7 +87,7 @@ class StoreServer(Lifecycle):
         ready_timeout_s: float = 60.0,
     ) -> None:
         import_module("kube_actors.etcd")
-        self._data_dir = None if data_dir is None else Path(data_dir).absolute()
+        self._data_dir = None if data_dir is None else expand_home(data_dir).absolute()
         if members is None:
             members = read_stored_number(self._data_dir, "masters") or 1
         check_argument(
@@ -100,7 +101,7 @@ class StoreServer(Lifecycle):
                 listen, (), insecure=insecure, option="listen", opt_in="insecure=True"
             )
         self._listen = _advertising(listen, advertise_host)
-        self._certificates = None if certificates is None else Path(certificates).absolute()
+        self._certificates = None if certificates is None else expand_home(certificates).absolute()
         self._quota_bytes = quota_bytes
         self._ready_timeout_s = ready_timeout_s
         self._machines = [Machine(member_address(n)) for n in range(1, members + 1)]

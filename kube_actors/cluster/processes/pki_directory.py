@@ -8,7 +8,6 @@ master signs no certificate signing requests. Files are owner-only and are never
 """
 
 import logging
-import os
 import re
 from datetime import datetime
 from pathlib import Path
@@ -30,8 +29,13 @@ from kube_actors.apiserver.auth import (
 )
 from kube_actors.cluster.formats import format_problem
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, API_HOSTS, ClusterKeys, token_in
-from kube_actors.host import sync_file
-from kube_actors.serialization import make_private_directory, private_opener
+from kube_actors.serialization import (
+    EMPTY_FILE,
+    expand_home,
+    make_private_directory,
+    output_directory,
+    write_output,
+)
 
 logger = logging.getLogger(__name__)
 
@@ -72,22 +76,23 @@ class PkiDirectory:
 
         ``block`` is the loopback block of the cluster's addresses (127.BLOCK.0.0/16).
         """
-        directory = cls(path)
+        path = expand_home(path)
         if path.exists() and (not path.is_dir() or any(path.iterdir())):
             raise PkiError(f"{path} is not empty: nothing is overwritten, choose another path")
-        make_private_directory(path)
-        # One that was there, empty, may have been made for everybody.
-        path.chmod(0o700)
         authority = create_authority("kube-actors-ca", now_s=now_s, entropy=entropy)
         admin = issue_client(authority, ADMIN_USER, [ADMIN_GROUP], now_s=now_s, entropy=entropy)
-        directory._keep("block", f"{block}\n".encode())
-        directory._keep("sa.key", encode_key(create_key(entropy)))
-        directory._keep("admin.token", entropy(24).hex().encode())
-        directory._keep_pair("admin", admin)
-        directory._make_etcd_authority(now_s, entropy)
         # The authority last: a directory without it is no cluster's.
-        directory._keep_pair("ca", authority)
-        return directory
+        with output_directory(path, private=True, last="ca.crt") as staged:
+            directory = cls(staged)
+            directory._keep("block", f"{block}\n".encode())
+            directory._keep("sa.key", encode_key(create_key(entropy)))
+            directory._keep("admin.token", entropy(24).hex().encode())
+            directory._keep_pair("admin", admin)
+            directory._make_etcd_authority(now_s, entropy)
+            directory._keep_pair("ca", authority)
+        # One that was there, empty, may have been made for everybody.
+        path.chmod(0o700)
+        return cls(path)
 
     def issue(
         self,
@@ -262,21 +267,21 @@ class PkiDirectory:
 
     def _keep_pair(self, name: str, pair: KeyPair) -> None:
         self._keep(f"{name}.key", pair.key_pem)
-        self._keep(f"{name}.crt", pair.certificate_pem)
+        try:
+            self._keep(f"{name}.crt", pair.certificate_pem)
+        except BaseException:
+            (self.path / f"{name}.key").unlink()  # Alone, it would block the next attempt.
+            raise
 
     def _keep(self, file: str, data: bytes) -> None:
         self._check_format()
         path = self.path / file
         try:
-            descriptor = private_opener(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+            write_output(path, data, EMPTY_FILE, private=True)
         except FileExistsError:
             raise PkiError(f"{path} already exists: nothing is overwritten") from None
         except OSError as error:
             raise PkiError(f"cannot write {path}: {error.strerror}") from error
-        with os.fdopen(descriptor, "wb") as file_:
-            file_.write(data)
-            file_.flush()
-            sync_file(file_.fileno())
 
 
 def _issued(name: str, certificate: x509.Certificate) -> IssuedCertificate:

@@ -8,6 +8,12 @@ from typing import Any, Final
 
 from kube_actors._base.dependencies import require_extra
 from kube_actors.lab.experiments.estimates import Estimate
+from kube_actors.serialization import (
+    ANY_FILE,
+    is_stream,
+    open_output,
+    output_kinds,
+)
 
 _POINTS_MAX: Final = 150
 _STYLE: Final = {
@@ -63,9 +69,13 @@ def draw(
                 "ncols": len(legend) if len(legend) <= 4 else 3,
             }
             figure.legend(legend.values(), legend, title=", ".join(axes[1:]), **placement)
-        figure.savefig(
-            path, metadata={"Date": None, "Creator": None} if path.suffix == ".svg" else None
-        )
+        suffix = path.suffix[1:].lower() or "png"
+        metadata = {"Date": None, "Creator": None} if suffix == "svg" else None
+        # In other formats, nothing tells a plot from another picture.
+        replaces = output_kinds.PLOT if suffix in ("svg", "png", "pdf") else ANY_FILE
+        named = path if path.suffix or is_stream(path) else path.with_suffix(".png")
+        with open_output(named, replaces) as file:
+            figure.savefig(file, format=suffix, metadata=metadata)
 
 
 def _parts(

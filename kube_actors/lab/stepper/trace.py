@@ -9,7 +9,14 @@ from attrs import Factory, field, frozen
 
 from kube_actors.consensus import LabError
 from kube_actors.lab.untimed import Subject
-from kube_actors.serialization import Document, InputError, StrictConverter, read_document
+from kube_actors.serialization import (
+    Document,
+    InputError,
+    StrictConverter,
+    output_kinds,
+    read_document,
+    write_output,
+)
 
 VERSION: Final = 1
 _CONVERTER: Final = StrictConverter(camel=True, omit_defaults=True)
@@ -78,7 +85,7 @@ class Trace:
     def write(self, path: str | Path) -> None:
         """Write the trace to a file. Raises LabError."""
         try:
-            Path(path).write_text(self.to_text(), encoding="utf-8")
+            write_output(path, self.to_text(), output_kinds.LAB_TRACE)
         except OSError as error:
             raise LabError(f"{path}: cannot write the trace: {error.strerror}") from error
 

@@ -15,9 +15,14 @@ import orjson
 from anyio.abc import ByteStream, TaskGroup
 from attrs import field, frozen
 
+from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
-from kube_actors.cluster import Cluster, write_kubeconfig
+from kube_actors.cluster import Cluster
 from kube_actors.operators.runners.servers import Servers
+from kube_actors.serialization import (
+    ANY_FILE,
+    write_output,
+)
 
 OUTPUT_MAX = 4 << 20
 _COMMON_NAME_MAX = 64
@@ -120,7 +125,8 @@ class Stage:
 
     def kubeconfig(self, server: str) -> str:
         """Write the operator's kubeconfig file for ``server``, and return its path."""
-        return str(write_kubeconfig(self.directory / "kubeconfig", self._config(server)))
+        path = self.directory / "kubeconfig"
+        return str(write_output(path, dump_yaml(self._config(server)), ANY_FILE, private=True))
 
     def _config(self, server: str) -> dict[str, Any]:
         """Return a kubeconfig with the account's token and, for HTTPS, its certificate if any."""

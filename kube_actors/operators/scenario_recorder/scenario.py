@@ -13,6 +13,14 @@ from kube_actors.operators.scenario_recorder.client_run import ClientRun
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.startup import describe_start_failure
 from kube_actors.operators.steps import SCENARIO_FORMAT, parse_entry
+from kube_actors.serialization import (
+    ANY_FILE,
+    EMPTY_FILE,
+    check_output,
+    expand_home,
+    make_private_directory,
+    write_output,
+)
 
 _HEADING = "# A recorded scenario, which you may edit. Run it with `kube-actors test --step FILE`."
 
@@ -52,15 +60,17 @@ def record_scenario(
         InvalidTest: The operator does not start, or the client writes nothing.
         OSError: The file cannot be created.
     """
-    path = Path(path)
+    path = expand_home(path)
     run = ClientRun(test, command, started)
-    path.touch(0o600, exist_ok=False)
+    check_output(path, EMPTY_FILE)
+    make_private_directory(path.parent)
+    path.touch(0o600, exist_ok=False)  # Reserves the name against a second recording.
     try:
         record = run.execute()
     finally:
         entries = translate(run.transcript, test.deployment.objects if test.deployment else ())
         if _kept(entries):
-            path.write_text(render(entries), encoding="utf-8")
+            write_output(path, render(entries), ANY_FILE, private=True)
         else:
             path.unlink()
     if run.exit_code is None:
@@ -70,7 +80,7 @@ def record_scenario(
         raise InvalidTest(f"the command exited with {run.exit_code}, and took no step: {hint}")
     if any(map(_is_wait, _kept(entries))):
         _leave_out_unmet_waits(test, entries)
-        path.write_text(render(entries), encoding="utf-8")
+        write_output(path, render(entries), ANY_FILE, private=True)
     return Recording(run.exit_code, len(_kept(entries)), _notes(entries), record.log)
 
 
