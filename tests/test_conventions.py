@@ -188,7 +188,6 @@ RAW_WRITERS = {
     "cluster/shutdown.py": {"unlink", "write_private"},
     "replicated/outcomes.py": {"write_private"},
     # Sockets, locks and files that the same call has created.
-    "cli/store.py": {"open", "private_opener", "unlink"},
     "cluster/etcd/address.py": {"unlink"},
     "cluster/kubeconfig_file.py": {"touch", "unlink"},
     "cluster/processes/pki_directory.py": {"unlink"},

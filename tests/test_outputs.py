@@ -24,6 +24,8 @@ from tests.operators.test_acceptance import CRASH, finding
 FOREIGN = '{"written by": "another program"}\n'
 BUG = "--scenario same-timeouts --mutant 'uses a fixed election timeout'"
 REPLAY = "sim replay 0 --scenario raft-3 --schedule {inputs}/no-faults.json"
+SAVE = "store snapshot save --kubeconfig {inputs}/kubeconfig"
+RESTORE = "store snapshot restore {inputs}/snapshot"
 COMPARE = "lab compare {inputs}/experiment.json"
 LAB_RUN = "lab run primary-backup --mutant backup-reads --fault none --duration 1 --shrink-time 0"
 CHAOS = "chaos run -f {inputs}/app.json --masters 1 --max-errors 0 --fault pod-kill --jobs 1"
@@ -57,6 +59,7 @@ FILES = {
         is_private=True,
         is_slow=True,
     ),
+    "store snapshot save": Output(SAVE + " {path}", is_private=True),
     "add_accepted": Output(lambda path, _: operators.add_accepted(path, [finding(CRASH)])),
     "sim replay --report": Output(REPLAY + " --report={path}", is_slow=True),
     "sim replay --trace": Output(REPLAY + " --trace={path}", is_slow=True),
@@ -81,6 +84,7 @@ DIRECTORIES = {
     ),
     "chaos run": Output(CHAOS + " --no-shrink --report={directory}", is_slow=True),
     "examples": Output("examples site_operator --to={directory}"),
+    "store snapshot restore": Output(RESTORE + " --data-dir={directory}"),
     "pki init": Output("pki init {directory}"),
 }
 
@@ -111,6 +115,7 @@ def inputs(tmp_path_factory, cluster):
     }
     for name, value in files.items():
         (directory / name).write_text(json.dumps(value))
+    (directory / "snapshot").write_bytes(cluster.snapshot())
     return directory
 
 
@@ -216,6 +221,11 @@ def test_a_rerun_in_a_directory_replaces_only_our_own_files(output, write):
     assert [path for path in theirs if path.read_text() != FOREIGN] == []
 
 
+def test_a_failed_directory_is_reported_by_the_name_that_the_user_gave(write, monkeypatch):
+    fail_writes(monkeypatch, OSError(errno.ENOSPC, "No space left"))
+    assert write(Output("pki init new")) == "error: cannot write new: No space left\n"
+
+
 def test_a_refusal_comes_before_the_run(write):
     Path("junit.xml").write_text('<?xml version="1.0" encoding="utf-8"?><testsuites/>')
     assert write(FILES["lab run --report"]).startswith("error: --report: junit.xml cannot be")
@@ -226,6 +236,8 @@ def test_a_refusal_comes_before_the_run(write):
     ("line", "after"),
     [
         ("pki init new", 4),
+        (SAVE + " new", 0),
+        (RESTORE + " --data-dir new", 0),
         ("pki issue pki --etcd me", 1),
         ("examples web", 0),
         ("test --save-config --dry-run --runs 3", 0),

@@ -234,9 +234,12 @@ def _as_output_error(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
+        cause = error
+        if isinstance(error.__cause__, OutputError) and error.errno is None:
+            cause = error.__cause__  # The block's own message may name a temporary path.
         kinds = {errno.EEXIST: _OutputExists, errno.EACCES: _OutputDenied}
-        kind = kinds.get(error.errno or 0, OutputError)
-        raise kind(error.errno, error.strerror or str(error), str(path)) from error
+        kind = kinds.get(cause.errno or 0, OutputError)
+        raise kind(cause.errno, cause.strerror or str(error), str(path)) from error
 
 
 def _status(path: Path) -> os.stat_result | None:

@@ -81,17 +81,20 @@ class PkiDirectory:
             raise PkiError(f"{path} is not empty: nothing is overwritten, choose another path")
         authority = create_authority("kube-actors-ca", now_s=now_s, entropy=entropy)
         admin = issue_client(authority, ADMIN_USER, [ADMIN_GROUP], now_s=now_s, entropy=entropy)
-        # The authority last: a directory without it is no cluster's.
-        with output_directory(path, private=True, last="ca.crt") as staged:
-            directory = cls(staged)
-            directory._keep("block", f"{block}\n".encode())
-            directory._keep("sa.key", encode_key(create_key(entropy)))
-            directory._keep("admin.token", entropy(24).hex().encode())
-            directory._keep_pair("admin", admin)
-            directory._make_etcd_authority(now_s, entropy)
-            directory._keep_pair("ca", authority)
-        # One that was there, empty, may have been made for everybody.
-        path.chmod(0o700)
+        try:
+            # The authority last: a directory without it is no cluster's.
+            with output_directory(path, private=True, last="ca.crt") as staged:
+                directory = cls(staged)
+                directory._keep("block", f"{block}\n".encode())
+                directory._keep("sa.key", encode_key(create_key(entropy)))
+                directory._keep("admin.token", entropy(24).hex().encode())
+                directory._keep_pair("admin", admin)
+                directory._make_etcd_authority(now_s, entropy)
+                directory._keep_pair("ca", authority)
+            # One that was there, empty, may have been made for everybody.
+            path.chmod(0o700)
+        except OSError as error:
+            raise PkiError(f"cannot write {path}: {error.strerror}") from error
         return cls(path)
 
     def issue(
