@@ -27,6 +27,9 @@ from kube_actors.cluster.processes import (
     parse_join,
 )
 
+_LAST_REPLY_S = 1.0
+"""How long a removed master stays, because the request for its removal may have come through it."""
+
 
 def run_master_process(*, backend: str, **given: Any) -> None:
     """Run one master until SIGINT or SIGTERM."""
@@ -69,6 +72,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
                 f"{options.name} was removed from the cluster and ends; to come back it needs "
                 "a new number (`kube-actors store add`) and an empty --data-dir"
             )
+            await anyio.sleep(_LAST_REPLY_S)
             tasks.cancel_scope.cancel()
 
     async def serve(master: MasterProcess) -> None:

@@ -112,6 +112,7 @@ def _answered(
             route = f" through {without_password(config.proxy)}" if config.proxy else ""
             raise CannotReach(
                 f"{config.server} does not answer{route} ({error}): is `kube-actors up` running?"
+                " Of several masters, try another's kubeconfig"
             ) from None
         if response.status == 401:
             kubeconfig.loaded = None

@@ -86,6 +86,7 @@ def test_a_doubtful_snapshot_replaces_only_a_backup_that_it_includes(
     Path("f").write_bytes(backup := getattr(stopped, old))
     done = snapshot("save", "f", "--data-dir", stopped.data / f"store/{member}")
     assert (done.exit_code == 0) == (Path("f").read_bytes() != backup) == is_replaced
+    assert ("was not replaced" in done.stderr) != is_replaced
     assert list(Path().iterdir()) == [Path("f")]
 
 

@@ -210,7 +210,7 @@ class Membership:
                     pending.fail(error.with_traceback(None))
                     return
                 except ActorError as error:
-                    pending.fail(OutcomeUnknown(f"store/{leader}: {error}"))
+                    pending.fail(OutcomeUnknown(f"member {leader}: {error}"))
                     return
                 else:
                     pending.reply(response)
@@ -271,16 +271,16 @@ class Membership:
         roster = self._replica.roster
         for member in roster.members().members:
             if request.name and member.name == request.name:
-                raise MembershipRefused(f"store/{member.id} is called {request.name!r} already")
+                raise MembershipRefused(f"member {member.id} is called {request.name!r} already")
             shared_urls = [url for url in request.peer_urls if url in member.peer_urls]
             if shared_urls:
                 raise MembershipRefused(
-                    f"store/{member.id} has the peer url {shared_urls[0]} already"
+                    f"member {member.id} has the peer url {shared_urls[0]} already"
                 )
             address = str(self._addresses.address(member.id))
             if request.address and address == request.address:
                 raise MembershipRefused(
-                    f"store/{member.id} is at {address} already: remove it first"
+                    f"member {member.id} is at {address} already: remove it first"
                 )
         member_id = roster.highest + 1
         info = MemberInfo(
@@ -348,7 +348,7 @@ class Membership:
         replica = self._replica
         roster = replica.roster
         if not roster.info(request.id).learner:
-            raise MembershipRefused(f"store/{request.id} votes already")
+            raise MembershipRefused(f"member {request.id} votes already")
         if request.id not in roster.started:
             # Should it lose its log once it votes, the others must know that it had one.
             raise LearnerNotReady(request.id, "it has not yet confirmed that it has a log")
@@ -363,10 +363,10 @@ class Membership:
         """
         replica = self._replica
         if replica.roster.info(request.target).learner:
-            raise MembershipRefused(f"store/{request.target} is a learner and cannot lead")
+            raise MembershipRefused(f"member {request.target} is a learner and cannot lead")
         if request.target != replica.number:
             if not self._peers.is_reachable(request.target):
-                raise MembershipRefused(f"store/{request.target} does not answer")
+                raise MembershipRefused(f"member {request.target} does not answer")
             try:
                 replica.raft.transfer_leadership(request.target)
             except TransferRejected as error:  # Its removal is in the log, but not yet applied.
@@ -383,6 +383,6 @@ class Membership:
             return True
         if self._peers.ticks - pending.tick <= 2 * replica.config.election_ticks:
             return False
-        reason = f"store/{pending.request.target} did not take over in time"
+        reason = f"member {pending.request.target} did not take over in time"
         pending.fail(MembershipRefused(reason))
         return True
