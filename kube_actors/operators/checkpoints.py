@@ -169,7 +169,11 @@ def can_fork(test: OperatorTest) -> bool:
     """Check whether a forked run of this test would be safe, and lose nothing that a user sees."""
     operator = test.operator
     if isinstance(operator, Command):
-        has_own_network = test.deployment is not None and not test.deployment.host_network
+        has_own_network = (
+            not test.deployment.host_network
+            if test.deployment
+            else "sandbox" in test.operator.arguments
+        )
         is_suitable = has_own_network and operator.skips_idle and not is_skipping()
     else:
         is_suitable = isinstance(operator, Program) and not operator.is_function

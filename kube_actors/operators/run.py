@@ -38,7 +38,7 @@ from kube_actors.operators.logs import split_log
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.output import TimedOutput, redact
 from kube_actors.operators.record import VOLUME_FILES, Key, Record, Timing, is_write, key_of
-from kube_actors.operators.runners import Servers, Stage
+from kube_actors.operators.runners import Servers, Stage, runs_directory
 from kube_actors.operators.stand_ins import Script, StandIns, skeleton
 from kube_actors.operators.startup import describe_start_failure
 from kube_actors.operators.state_checks import failure, unknown_name
@@ -187,8 +187,9 @@ class OperatorRun(ClusterRun[Record]):
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         """Run ``main`` on the clock that the operator needs. Raises as ``run_once`` does."""
+        parent = runs_directory(self._test.operator)
         try:
-            with TemporaryDirectory(prefix="kube-actors-trial-") as self._directory:
+            with TemporaryDirectory(prefix="kube-actors-trial-", dir=parent) as self._directory:
                 self._test.operator.drive(main, self.seed)
         except determinism.Nondeterminism as error:
             reason = str(error).partition(" in a simulated run")[0]
@@ -223,7 +224,7 @@ class OperatorRun(ClusterRun[Record]):
 
     def resume(self) -> bool:
         """Rebuild the operator's process by replaying its input."""
-        self._fork_directory = mkdtemp()
+        self._fork_directory = mkdtemp(dir=runs_directory(self._test.operator))
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     async def _before_start(self) -> None:

@@ -57,7 +57,7 @@ def repository(files: dict[str, str], **container: Any) -> None:
 
 
 def discovered_options() -> list[str]:
-    return [f"{choice.option} {choice.value}" for choice in discover({})]
+    return [f"{choice.option} {choice.value}" for choice in discover({"sandbox": True})]
 
 
 def run(*words: str) -> tuple[int, str]:
@@ -168,7 +168,7 @@ def test_example_resource_is_placed_in_the_watched_namespace() -> None:
 def test_process_mode_makes_paths_relative_to_the_working_directory() -> None:
     image = "FROM a\nCOPY . /app\nWORKDIR /app/src\nENV PYTHONPATH=/app\nCMD python op.py"
     repository({"src/op.py": "", ".venv/pyvenv.cfg": "", "Dockerfile": image})
-    assert [choice[:2] for choice in discover({}, as_process=True)][2:-2] == [
+    assert [choice[:2] for choice in discover({}, as_process=True)][2:-3] == [
         ("operator", "cd src && exec ../.venv/bin/python op.py"),
         ("env", "PYTHONPATH=.."),
     ]

@@ -252,6 +252,8 @@ def _give_up(ctx: click.Context, error: Exception) -> NoReturn:
     if "record" not in _given(ctx):
         lines += ["", "Or record the inputs from your end-to-end test, or from a shell:"]
         lines.append("  kube-actors test --record -- COMMAND")
+    if _given(ctx).get("sandbox"):
+        lines += ["", "If it needs this machine's servers or sockets, add --no-sandbox."]
     echo(*lines, err=True)
     if "save-config" in _given(ctx):
         _save(ctx, text)
@@ -281,7 +283,7 @@ def _parse(ctx: click.Context, options: Any, typed: Any) -> Iterator[Setting]:
             )
             raise ValueError(f"{name}: there is no such option{hint}")
         if name == "set" and isinstance(given, dict):
-            given = _helm_values(typed[name], given, options | _given(ctx))
+            given = _helm_values(typed[name], given, (options or {}) | _given(ctx))
         elif name in _AS_TYPED and given is not None:
             given = typed[name]
         try:

@@ -1,6 +1,7 @@
 """Builds the operator under test from the options of ``kube-actors test``."""
 
 import shlex
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -19,12 +20,22 @@ def _parse_copy(text: str) -> tuple[str, str]:
     return f"/{target}", source
 
 
-def _build(command: str) -> str:
+def _build(command: str, sandbox: bool) -> str:
     """Run the build, and describe its failure if it fails."""
     import subprocess
 
+    from kube_actors.operators.discovery import build_prefix
+
     echo(f"building: {command}", err=True)
-    done = subprocess.run(command, shell=True, capture_output=True, check=False)
+    if prefix := sandbox and build_prefix(command, partial(echo, err=True)):
+        # In a session of its own, it cannot signal our process group.
+        argv = [*prefix, "/bin/sh", "-c", command]
+        done = subprocess.run(argv, capture_output=True, check=False, start_new_session=True)
+        for line in done.stderr.decode(errors="replace").splitlines():
+            if line.startswith("sandbox: "):
+                echo(f"warning: {line}; if the operator needs it, build it first", err=True)
+    else:
+        done = subprocess.run(command, shell=True, capture_output=True, check=False)
     if done.returncode:
         output = (done.stdout + done.stderr).decode(errors="replace")[-2000:]
         return f"--build failed with exit code {done.returncode}\n{output}".strip()
@@ -51,14 +62,23 @@ def make_runner(
     if python and skip_idle is not None:
         raise click.UsageError("--skip-idle needs --operator: --python runs on virtual time")
     workdir, copies = options.pop("workdir"), dict(map(_parse_copy, options.pop("copy")))
-    if (build := options.pop("build")) and (failure := once(_build, build)):
+    sandbox = bool(options.pop("sandbox"))
+    if (build := options.pop("build")) and (failure := once(_build, build, sandbox)):
         raise click.UsageError(failure)
     if python:
         return operators.Program(
-            python, env, args=arguments, interpreter=interpreter, workdir=workdir, copies=copies
+            python,
+            env,
+            args=arguments,
+            interpreter=interpreter,
+            workdir=workdir,
+            copies=copies,
+            sandbox=sandbox,
         )
     for flag, value in (("--interpreter", interpreter), ("--workdir", workdir)):
         if value:
             raise click.UsageError(f"{flag} needs --python")
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
-    return operators.Command(line or "", env, pace, skip_idle=skip_idle, copies=copies or None)
+    return operators.Command(
+        line or "", env, pace, skip_idle=skip_idle, copies=copies or None, sandbox=sandbox
+    )

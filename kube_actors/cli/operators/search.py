@@ -49,6 +49,12 @@ _SEEDS = 20
     help="Give the operator a file or directory at this path, as its image does.",
 )
 @click.option("--build", metavar="COMMAND", help="Run this command once, to build the operator.")
+@click.option(
+    "--sandbox/--no-sandbox",
+    default=None,
+    help="Keep the operator from your processes, your network and changes to your files "
+    "[default: on if it was discovered].",
+)
 @click.option("--env", multiple=True, metavar="NAME=VALUE", help="Set a variable for the operator.")
 @click.argument("arguments", nargs=-1)
 @deployment_options

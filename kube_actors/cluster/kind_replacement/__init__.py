@@ -5,9 +5,11 @@ cluster's default objects exist, and no pod runs without namespaces unless the u
 """
 
 from kube_actors.cluster.kind_replacement.environment import (
+    KUBECONFIG_VARIABLE,
     OWN_KUBECONFIG,
     client_environment,
     temporary_kubeconfig,
+    user_kubeconfigs,
 )
 from kube_actors.cluster.kind_replacement.start import (
     describe_cluster,
@@ -21,6 +23,8 @@ from kube_actors.cluster.kind_replacement.start import (
 )
 
 __all__ = [
+    "user_kubeconfigs",
+    "KUBECONFIG_VARIABLE",
     "OWN_KUBECONFIG",
     "client_environment",
     "describe_cluster",

@@ -1,11 +1,14 @@
 """The kubeconfig and the environment variables through which clients find a test cluster."""
 
+import os
+import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from kube_actors.cluster.directory import cluster_directory
+from kube_actors.serialization import InputError, read_text
 
 OWN_KUBECONFIG: Final = "KUBE_ACTORS_KUBECONFIG"
 """The variable that tells the pytest plugin that ``$KUBECONFIG`` leads to a test cluster."""
@@ -16,6 +19,39 @@ _OVERRIDES: Final = (
     *("K8S_AUTH_KUBECONFIG", "K8S_AUTH_HOST", "K8S_AUTH_CONTEXT"),
 )
 """Variables with which client-go, Helm and Ansible choose a cluster in spite of ``$KUBECONFIG``."""
+KUBECONFIG_VARIABLE: Final = re.compile(r".*KUBE_?CONFIG(_?(PATHS?|FILE))?")
+"""The variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
+_OF_DISTRIBUTIONS: Final = (
+    "/etc/kubernetes/admin.conf",
+    "/etc/rancher/k3s/k3s.yaml",
+    "/etc/rancher/rke2/rke2.yaml",
+    "/var/snap/microk8s/current/credentials/client.config",
+)
+
+
+def user_kubeconfigs() -> list[str]:
+    """Return the real paths of the kubeconfigs that a client may find unasked. Not for Windows."""
+    import pwd
+
+    homes = {os.path.expanduser("~")}
+    with suppress(KeyError):  # Java asks the user database, and not $HOME.
+        homes.add(pwd.getpwuid(os.getuid()).pw_dir)
+    paths = list(_OF_DISTRIBUTIONS)
+    for name in filter(KUBECONFIG_VARIABLE.fullmatch, os.environ):
+        paths += map(os.path.expanduser, os.environ[name].split(os.pathsep))
+    for home in homes:
+        paths.append(f"{home}/.kube/config")
+        # A shell's start-up file may set $KUBECONFIG to any of these.
+        for folder, folders, names in os.walk(f"{home}/.kube"):
+            folders[:] = [name for name in folders if not name.endswith("cache")]
+            paths += filter(_has_clusters, (f"{folder}/{name}" for name in names))
+    return sorted({os.path.realpath(path) for path in paths if os.path.isfile(path)})
+
+
+def _has_clusters(path: str) -> bool:
+    with suppress(InputError, OSError):
+        return os.path.isfile(path) and bool(re.search(r'clusters"?:', read_text(Path(path))))
+    return False
 
 
 def client_environment(kubeconfig: Path) -> dict[str, str | None]:

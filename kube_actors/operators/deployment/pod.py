@@ -42,7 +42,8 @@ class Pod:
         self._is_process = isinstance(operator, Command)
         self._instance: OperatorInstance | None = None
         self._instance_count = 0
-        private = not deployment.host_network if deployment else stage.servers is not None
+        is_isolated = stage.servers is not None or "sandbox" in operator.arguments
+        private = not deployment.host_network if deployment else is_isolated
         self._stage = evolve(stage, private_network=private)
         self._client = stage.cluster.client.with_timeouts(attempt_s=_RETRY_S, retry_s=_RETRY_S)
         stage.cluster.app.webhook_routers.append(self._route)

@@ -2,14 +2,17 @@
 
 ``Candidates`` ranks installations, programs and inputs from the files alone, and ``discover``
 returns the first of each. ``Selection`` tries them in short runs, supplies what is missing,
-and keeps the first with which it does real work. Every choice comes with its reason.
+and keeps the first with which it does real work. Every choice comes with its reason. A program
+that was found, and not given, runs in the sandbox.
 """
 
+from kube_actors.operators.discovery.builds import build_prefix
 from kube_actors.operators.discovery.choices import Candidates, discover
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
 from kube_actors.operators.discovery.selection import NothingWorks, Selection
 
 __all__ = [
+    "build_prefix",
     "Candidates",
     "Choice",
     "NotDiscovered",

@@ -32,6 +32,7 @@ from kube_actors.operators.discovery.repository import (
 _INSTALLATIONS_MAX, _PROGRAMS_MAX = 3, 4
 _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
 _NEED_INSTALLATION = {"values", "set", "namespace", "deployment", "no-args", "host-network"}
+_SANDBOX = Choice("sandbox", True, "it is a guess; --no-sandbox lets it reach this machine")
 
 
 @frozen
@@ -109,6 +110,8 @@ class Candidates:
             if given.keys() & {"python", "operator"}:
                 yield Candidate(installation, [], extras, deployment)
                 continue
+            if "sandbox" not in given:
+                extras.append(_SANDBOX)
             try:
                 for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
                     has_program = True

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
-from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
+from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository, is_tool
 
 _OUTPUTS = ("bin", ".", "build/_output/bin")
 _MANAGER = re.compile(r"NewManager\(|manager\.New\(|sharedmain\.|InformerFactory|InClusterConfig")
@@ -29,6 +29,7 @@ def find_go_programs(repository: Repository, executable: str) -> Iterator[list[C
         )
 
     mains = [path for path in repository.sources(".go") if "\nfunc main()" in repository.text(path)]
+    mains = [p for p in mains if p.parent.name == executable or not is_tool(p.parent.name)]
     mains.sort(key=signs, reverse=True)
     problems = []
     # A build takes long, so a second package needs a sign of being an operator.

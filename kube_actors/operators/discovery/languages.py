@@ -17,6 +17,7 @@ from kube_actors.operators.discovery.repository import (
     NotDiscovered,
     Repository,
     is_auxiliary,
+    is_tool,
 )
 
 _CLIENT = re.compile(r"(?i)kube|k8s|fabric8|operator-?sdk")
@@ -105,12 +106,12 @@ def _rust(repository: Repository, project: Path, command: Sequence[str]) -> Iter
     if not mains and (folder / "src/main.rs").is_file():
         mains = [manifest["package"]["name"]]
     names = [*mains, *declared, *(path.stem for path in sorted(folder.glob("src/bin/*")))]
+    executable = PurePosixPath(*command[:1]).name
+    names = [name for name in names if name == executable or not is_tool(name)]
     if not names:
         return
-    executable = PurePosixPath(*command[:1]).name
     name = min(names, key=lambda name: (name != executable, "crd" in name, _is_unlikely(name)))
-    roots = (top for top in project.parents if "[workspace" in repository.text(top / project.name))
-    target = Path(os.environ.get("CARGO_TARGET_DIR") or next(roots, folder) / "target")
+    target = cargo_target(repository, project)
     for profile in ("release", "debug", "*/release", "*/debug"):
         for binary in sorted(target.glob(f"{profile}/{name}")):
             if _is_current(repository, binary, ".rs") or not shutil.which("cargo"):
@@ -123,6 +124,12 @@ def _rust(repository: Repository, project: Path, command: Sequence[str]) -> Iter
         Choice("build", build, f"{project} has a Kubernetes client"),
         Choice("operator", shlex.quote(f"{target}/debug/{name}"), "the result of that build"),
     ]
+
+
+def cargo_target(repository: Repository, project: Path) -> Path:
+    """Return the directory in which Cargo builds the project of this Cargo.toml."""
+    roots = (top for top in project.parents if "[workspace" in repository.text(top / project.name))
+    return Path(os.environ.get("CARGO_TARGET_DIR") or next(roots, project.parent) / "target")
 
 
 def _java(repository: Repository, project: Path, command: Sequence[str]) -> Iterator[list[Choice]]:

@@ -5,15 +5,21 @@ import posixpath
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
 from kube_actors.operators.discovery.layout import Layout
-from kube_actors.operators.discovery.repository import Choice, Repository
+from kube_actors.operators.discovery.repository import Choice, Repository, is_tool
 
 _HANDLER = re.compile(r"^@kopf\.(on|timer|daemon|index)\b", re.MULTILINE)
 _CLIENT = re.compile(r"(import|from) (kopf|kubernetes|kr8s|lightkube|pykube|easykube|kube_actors)")
+_CONTROL_LOOP = re.compile(
+    r"(?i)watch\w*(\(|\.stream|=True)|(informer|controller|manager)\(|@kopf\.|kopf\.(run|operator)"
+    r"|_forever\(|scheduler\(|^\s*while\b(?s:.*)\b(sleep|wait)\(|^\s*while (True|1)\b",
+    re.MULTILINE,
+)
+_IMPORT = re.compile(r"(?m)^\s*(?:from|import) (.*)")
 _SCRIPT = re.compile(r"""([\w-]+)["']?\s*=\s*["']?[\w.]+:[A-Za-z_]""")
 _PROJECT = r"pyproject\.toml|setup\.(py|cfg)"
 
@@ -40,14 +46,15 @@ def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
 
 
 def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
-    """Find programs from the source alone; yield each with the reason."""
+    """Find main packages, console scripts and plain controllers; yield each with the reason."""
     sources = {path: repository.text(path) for path in repository.sources(".py")}
     # A home directory may have any script somewhere below it, which must not be run.
     if not any(map(os.path.exists, (".git", "pyproject.toml", "setup.py", "requirements.txt"))):
         sources = {path: text for path, text in sources.items() if len(path.parts) == 1}
     clients = [path for path, text in sources.items() if _CLIENT.search(text)]
     for path in sources:
-        if path.name == "__main__.py" and any(path.parent in file.parents for file in clients):
+        is_main = path.name == "__main__.py" and not is_tool(path.parent.name)
+        if is_main and any(path.parent in file.parents for file in clients):
             yield _importable(path), f"{path.as_posix()} is the entry point"
     if handlers := [path for path, text in sources.items() if _HANDLER.search(text)]:
         words = [word for path in handlers for word in _importable(path)]
@@ -55,14 +62,31 @@ def guess_programs(repository: Repository) -> Iterator[tuple[list[str], str]]:
         yield program, "it registers kopf handlers"
     for project in repository.named(_PROJECT) if clients else ():
         for script in _SCRIPT.findall(repository.text(project)):
-            if re.search("operator|controller", script) or script == Path.cwd().name:
+            is_likely = re.search("operator|controller", script) or script == Path.cwd().name
+            if is_likely and not is_tool(script):
                 yield [script], f"{project.as_posix()} declares this console script"
-    for path in clients:
-        if re.search("main|operator|controller", path.stem):
-            yield [path.as_posix()], "it uses a Kubernetes client"
-    for path in clients:
-        if "__main__" in sources[path] and re.search(r"(?i)watch|while True", sources[path]):
-            yield [path.as_posix()], "it uses a Kubernetes client"
+    scripts = [path for path in clients if not is_tool(path.stem)]
+    for path in scripts:
+        if re.search("main|operator|controller", path.stem) and _has_control_loop(path, sources):
+            yield [path.as_posix()], "it watches or polls with a Kubernetes client"
+    for path in scripts:
+        if "__main__" in sources[path] and _CONTROL_LOOP.search(sources[path]):
+            yield [path.as_posix()], "it watches or polls with a Kubernetes client"
+
+
+def _has_control_loop(program: Path, sources: Mapping[Path, str]) -> bool:
+    """Check whether a file watches or polls, itself or in the modules that it imports."""
+    reached = [program]
+    for path in reached:
+        if _CONTROL_LOOP.search(sources[path]):
+            return True
+        names = set(re.findall(r"\w+", " ".join(_IMPORT.findall(sources[path]))))
+        reached += [
+            other
+            for other in sources.keys() - reached
+            if (other.parent.name if other.stem == "__init__" else other.stem) in names
+        ]
+    return False
 
 
 def _import_root(path: Path) -> Path:

@@ -52,6 +52,11 @@ _REQUIRED_FLAGS = re.compile(r"(?:required flag\(s\)|arguments are required:|Mis
 _UNRESOLVED = re.compile(r"Unresolved resources cannot be served.*")
 """kopf asks for no resource that the API does not list, and logs its selectors instead."""
 _BAD_FLAG = re.compile(r"(?i)no such option|unrecognized arguments|flag provided but|unknown flag")
+_NO_DEPENDENCY = re.compile(
+    r"(?:ModuleNotFoundError|python[\d.]*): No module named '?(\w+)"
+    r"|Cannot find (?:module|package) '([@\w][^']*)'|cannot load such file -- (\w\S*)"
+    r"|error while loading shared libraries: ([^:]+)|: ([\w.-]+): (?:command )?not found$"
+)
 
 
 def repair_input(
@@ -214,6 +219,13 @@ def repair_start(
             value = ":".join(filter(None, [*known, root]))
             yield Choice("env", f"PYTHONPATH={value}", f"{module} is there")
     yield from missing_variables(output, test.namespace, repository)
+
+
+def missing_dependency(failure: str, repository: Repository) -> str:
+    """Name the module, library or program from outside the repository that a start lacked."""
+    own = {part for path in repository.sources(".py") for part in path.with_suffix("").parts}
+    names = ("".join(groups) for groups in _NO_DEPENDENCY.findall(failure))
+    return next((name for name in names if name not in own), "")
 
 
 def missing_arguments(output: str) -> Iterator[Choice]:

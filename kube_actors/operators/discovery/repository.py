@@ -16,6 +16,11 @@ _FILES_MAX, _DEPTH_MAX = 50_000, 8
 _SKIPPED = ("vendor", "node_modules", "third_party", "site-packages", "__pycache__")
 _OTHER_SOURCES = (".js", ".mjs", ".ts", ".rs", ".java", ".kt", ".cs", ".rb", ".php", ".sh")
 _AUXILIARY = re.compile(r"(^|[/_.-])(tests?|testdata|e2e|examples?|samples?|docs?|hack|dev)(\b|_)")
+_TOOL = re.compile(
+    r"(?<![a-z])(uninstall(er)?|undeploy|tear_?down|destroy)(?![a-z])"
+    r"|^(install|deploy|setup|upgrade|migrate|reset|delete|remove|purge|clean_?up)([_-]|$)"
+    r"(?!controller$)"
+)
 
 
 class NotDiscovered(ValueError):
@@ -33,6 +38,12 @@ class Choice(NamedTuple):
 def is_auxiliary(path: Path) -> bool:
     """Check whether a path belongs to tests, examples or tools rather than to the product."""
     return bool(_AUXILIARY.search(path.as_posix().lower()))
+
+
+def is_tool(name: str) -> bool:
+    """Check whether a program's name is that of a one-off task, such as ``uninstall_operator``."""
+    is_project = name.replace("_", "-") == Path.cwd().name.replace("_", "-")
+    return not is_project and bool(_TOOL.search(name.lower()))
 
 
 def objects_in(text: str) -> list[Object]:

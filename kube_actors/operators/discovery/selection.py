@@ -82,6 +82,8 @@ class Selection:
         self._runs = 0
         self._left_s = max(candidates.given.get("time") or math.inf, _TIME_MIN_S)
         self._results: list[_Result] = []
+        self._lacking: tuple[str, _Result] | None = None
+        """A missing dependency, with the result that shows it."""
 
     def choose(self) -> list[Choice]:
         """Return the options with which the operator works; or starts, if it needs no inputs.
@@ -95,6 +97,10 @@ class Selection:
         is_lenient = "save-stand-ins" in given or {"goal", "progress"} & {*given.get("without", ())}
 
         self._show("looking for the operator in this repository")
+        if given.get("sandbox") is False:
+            self._show("--no-sandbox: what is tried can reach your files, processes and servers")
+        elif "host-network" in given:
+            self._show("--host-network: a process that is tried can reach your servers")
 
         def pass_over(error: str) -> None:
             errors.append(error)
@@ -104,9 +110,13 @@ class Selection:
             if self._left_s <= 0:
                 self._show(f"the trials have used up --time; not tried: {candidate}")
                 break
-            self._results.append(
-                self._try(_isolated(candidate) if self._results or errors else candidate)
-            )
+            is_fallback = self._results or errors
+            last = self._try(self._isolated(candidate) if is_fallback else candidate)
+            self._results.append(last)
+            if last.grade is not None:
+                self._lacking = None
+            elif name := repairs.missing_dependency(last.text, self._candidates.repository):
+                self._lacking = name, last
             grades = [result.grade for result in self._results if result.grade is not None]
             is_enough = max(grades, default=0) >= (Grade.FAILS if is_lenient else Grade.STATUS)
             if is_enough or len(grades) == _STARTED_MAX or self._runs >= _RUNS_MAX:
@@ -115,6 +125,10 @@ class Selection:
             raise no_installation(errors)
         best = self._best()
         choices = [*best.candidate.choices, *best.inputs]
+        if best.grade is None and self._lacking:
+            name, result = self._lacking
+            advice = f"its dependency {name} is missing, so no other program is tried: install it"
+            raise NothingWorks(f"{result.text}\n{advice}", result.candidate.choices)
         if not is_lenient and (best.grade is None or best.grade < Grade.UNFINISHED):
             prefix = "" if best.grade is None else "the operator starts, but does no real work: "
             raise NothingWorks(prefix + best.text, choices)
@@ -135,7 +149,14 @@ class Selection:
         )
 
     def _is_promising(self, candidate: Candidate) -> bool:
-        """Skip other programs once one has reacted, and never hide a missing permission."""
+        """Skip other programs once one has reacted, and never hide a missing permission.
+
+        After a missing dependency, only the same program in another environment is tried.
+        """
+        if self._lacking:
+            tried = [_environment(result.candidate) for result in self._results]
+            is_same = _module(candidate) == _module(self._lacking[1].candidate)
+            return is_same and _environment(candidate) not in tried
         same = [each for each in self._results if _module(each.candidate) == _module(candidate)]
         failures = [each for each in same if each.grade is None]
         if len(failures) >= _FAILURES_MAX and candidate.deployment:
@@ -156,7 +177,13 @@ class Selection:
         is_python = any(choice.option == "python" for choice in candidate.program)
         if not (is_python and self._candidates.given.keys().isdisjoint(_OF_PYTHON)):
             return None
-        return _isolated(evolve(candidate, program=list(to_process(candidate.program))))
+        return evolve(candidate, program=list(to_process(candidate.program)))
+
+    def _isolated(self, candidate: Candidate) -> Candidate:
+        """Give the user's own command the network that an installation would have given it."""
+        if candidate.deployment or "operator" not in self._candidates.given:
+            return candidate
+        return evolve(candidate, installation=[_ISOLATION])
 
     def _try(self, candidate: Candidate) -> _Result:
         """Run a candidate, and again for as long as that shows something to supply."""
@@ -237,11 +264,8 @@ def _describe(choice: Choice) -> str:
     )
 
 
-def _isolated(candidate: Candidate) -> Candidate:
-    """Give a process a network of its own, which it gets only with an installation."""
-    if candidate.deployment or any(choice.option == "python" for choice in candidate.program):
-        return candidate
-    return evolve(candidate, installation=[_ISOLATION])
+def _environment(candidate: Candidate) -> list[str]:
+    return [str(choice.value) for choice in candidate.program if choice.option == "interpreter"]
 
 
 class _InputSearch:

@@ -19,9 +19,11 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from kube_actors.host import run_child
+from kube_actors.node.runtimes import process
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.fields import fields_of
+from kube_actors.operators.runners import has_sandbox
 
 _FILES_MAX = 200_000
 _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29
@@ -53,7 +55,8 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
     test_strings += _strings(
         [(image.directory, image.interpreter) for image in test.images.values()]
     )
-    files = _Files(outputs, inherited | dict(test.operator.arguments.get("env") or {}))
+    env = inherited | dict(test.operator.arguments.get("env") or {})
+    files = _Files(outputs, env, sandbox="sandbox" in test.operator.arguments and has_sandbox())
     try:
         files.add_tree(Path(__file__).parents[2])
         if not test.operator.real_time:
@@ -97,7 +100,8 @@ def _strings(value: Any) -> Iterator[str]:
 class _Files:
     """Collects a stamp for each file, which changes when the file does."""
 
-    def __init__(self, outputs: Iterable[Path], env: Mapping[str, str]) -> None:
+    def __init__(self, outputs: Iterable[Path], env: Mapping[str, str], *, sandbox: bool) -> None:
+        self._prefix = process.sandbox_prefix() if sandbox else []
         self.stamps: dict[str, object] = {}
         self._env = env
         self._followed: set[Path] = set()
@@ -157,10 +161,10 @@ class _Files:
 
     def add_python(self, interpreter: Path) -> None:
         """Add all that an interpreter can import, with the sources of editable installations."""
-        command = [str(interpreter), "-c", _PRINT_PATH]
-        process = run_child(command, env=self._env, timeout_s=60)
-        process.check_returncode()
-        for entry in map(Path, os.fsdecode(process.stdout).splitlines()):
+        command = [*self._prefix, str(interpreter), "-c", _PRINT_PATH]
+        done = run_child(command, env=self._env, timeout_s=60)
+        done.check_returncode()
+        for entry in map(Path, os.fsdecode(done.stdout).splitlines()):
             # The standard library's directory holds the base installation's packages. If they can
             # be imported, they have an entry of their own.
             is_standard = (entry / "os.py").exists()

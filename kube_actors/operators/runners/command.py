@@ -28,6 +28,7 @@ from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
+from kube_actors.operators.runners.sandbox import has_sandbox
 from kube_actors.simulation.files import copy_sources
 
 _STACK_FRAME = re.compile(
@@ -51,6 +52,9 @@ class Command:
     all wait. That is the default without a pace; where it is not possible, the result says why.
 
     ``copies`` has files or directories of which it finds a copy at these absolute paths.
+
+    With ``sandbox`` it has its own processes and network, and a throwaway layer over this machine's
+    files. If it exits by itself, the files that it has added to the working directory are kept.
     """
 
     quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
@@ -64,6 +68,7 @@ class Command:
         *,
         skip_idle: bool | None = None,
         copies: Mapping[str, str | Path] | None = None,
+        sandbox: bool = False,
     ) -> None:
         self.arguments = given_arguments(Command, locals())
         if not runs_processes():
@@ -76,6 +81,8 @@ class Command:
         self._env = dict(env or {})
         self._copies = copies
         self._copied = read_copies(copies or {})
+        self._wants_sandbox = sandbox
+        self._has_sandbox = sandbox and has_sandbox()
         self.pace = pace
         self._wants_skipping = skip_idle is not False and pace == 1
         self._notes: list[str] = []
@@ -110,11 +117,14 @@ class Command:
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
         if self._copied:
             stage = evolve(stage, files={**self._copied, **stage.files})
-        return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._notes)
+        env = {**inherited, **stage.env, **self._env, **config}
+        return _Process(line, env, stage, self._notes, sandbox=self._has_sandbox)
 
     def in_real_time(self) -> "Command":
         """Return this operator with neither a pace nor skipped time."""
-        return Command(self._line, self._env, skip_idle=False, copies=self._copies)
+        return Command(
+            self._line, self._env, skip_idle=False, copies=self._copies, sandbox=self._wants_sandbox
+        )
 
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
@@ -138,8 +148,10 @@ def read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
 
 
 class _Process:
-    def __init__(self, line: str, env: Mapping[str, str], stage: Stage, notes: list[str]) -> None:
-        self._namespaces = Namespaces(stage)
+    def __init__(
+        self, line: str, env: Mapping[str, str], stage: Stage, notes: list[str], *, sandbox: bool
+    ) -> None:
+        self._namespaces = Namespaces(stage, sandbox=sandbox)
         env = {**env, **self._namespaces.environment()}
         command = self._namespaces.command(("/bin/sh", "-c", line))
         self._spawn = behind_shell(command, Path.cwd(), env)

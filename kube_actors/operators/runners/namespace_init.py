@@ -1,12 +1,13 @@
 """A script that executes an operator in its own mount namespace, and perhaps network namespace.
 
-Usage: ``namespace_init.py DIRECTORY API_PORT NETWORK COMMAND…``. The new root shows the machine's
+Usage: ``namespace_init.py DIRECTORY API_PORT NETWORK MODE COMMAND…``. The new root has the host's
 files with those of ``DIRECTORY/mounts`` laid over them; nothing is mounted on the machine itself.
 The socket ``DIRECTORY/control`` gets ``ok`` or the reason why namespaces are unavailable. If
 NETWORK is ``private``, it also gets the descriptor of a listener at the API's port inside the
 namespace. For each byte that the parent then sends, it gets a new socket of that namespace, with
 which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces /etc/hosts there, and a
-second listener is at port 443 of the first address in it.
+second listener is at port 443 of the first address in it. If MODE is ``sandbox``, the command runs
+only if it gets its namespaces, and without the capabilities to change them.
 
 It runs at each start of an operator, so it avoids the slow imports of ``socket`` and ``signal``.
 """
@@ -23,10 +24,11 @@ from contextlib import closing, suppress
 _NEWNS, _NEWUSER, _NEWNET = 1 << 17, 1 << 28, 1 << 30
 _BIND, _MOVE, _REC, _UNBINDABLE, _SLAVE = 1 << 12, 1 << 13, 1 << 14, 1 << 17, 1 << 19
 _SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
+_PR_CAPBSET_DROP, _CAP_NET_ADMIN, _CAP_SYS_ADMIN = 24, 12, 21
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def main(directory: str, api_port: str, network: str, *command: str) -> None:
+def main(directory: str, api_port: str, network: str, mode: str, *command: str) -> None:
     """Set up the namespaces as far as the kernel allows, and execute the command."""
     workdir = os.getcwd()
     control = _socket.socket(_socket.AF_UNIX)
@@ -39,6 +41,9 @@ def main(directory: str, api_port: str, network: str, *command: str) -> None:
     try:
         _unshare(flags)
     except OSError as error:
+        if mode == "sandbox":
+            sys.stderr.write(f"the sandbox failed: {error}\n")
+            sys.exit(126)
         control.sendall(str(error.strerror).encode())
     else:
         listeners = [_listen(int(api_port))] if network == "private" else []
@@ -55,6 +60,9 @@ def main(directory: str, api_port: str, network: str, *command: str) -> None:
         if listeners:
             _fork_socket_server(control)
     os.chdir(workdir)
+    if mode == "sandbox":
+        for capability in (_CAP_NET_ADMIN, _CAP_SYS_ADMIN):
+            _call("prctl", _PR_CAPBSET_DROP, capability, 0, 0, 0)
     # Python ignores these, and a program would inherit that.
     for number in (_signal.SIGPIPE, _signal.SIGXFSZ):
         _signal.signal(number, _signal.SIG_DFL)

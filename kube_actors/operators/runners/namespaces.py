@@ -14,6 +14,7 @@ from anyio.abc import ByteStream
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
+from kube_actors.node.runtimes import process
 from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
@@ -31,7 +32,8 @@ class Namespaces:
     Inside ``with prepared():``, spawn the result of ``command`` and then run ``serve``.
     """
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Stage, *, sandbox: bool = False) -> None:
+        self._sandbox = sandbox
         self._stage = stage
         self._api_port = urlsplit(stage.cluster.url).port or 443
         self._control: socket.socket | None = None
@@ -42,7 +44,14 @@ class Namespaces:
         """Return the command that runs ``words`` in the namespaces."""
         arguments = [str(self._stage.directory), str(self._api_port)]
         network = "private" if self._private else "host"
-        return [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network, *words]
+        script = [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network]
+        if not self._sandbox:
+            return [*script, "plain", *words]
+        # The script itself leaves this machine's network.
+        prefix = process.sandbox_prefix(
+            [self._stage.directory], host_network=True, makes_namespaces=True, keeps_new_files=True
+        )
+        return [*prefix, *script, "sandbox", *words]
 
     def environment(self) -> dict[str, str]:
         """Return the variables that lead to stand-ins, whose proxy shares the API's port."""

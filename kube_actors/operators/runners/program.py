@@ -16,6 +16,7 @@ from attrs import evolve
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import AsgiApp, serve_connection
 from kube_actors.host import has_posix_processes
+from kube_actors.node.runtimes import process
 from kube_actors.operators.runners.command import Command, read_copies
 from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
@@ -25,6 +26,7 @@ from kube_actors.operators.runners.protocol import (
     environment_without,
     given_arguments,
 )
+from kube_actors.operators.runners.sandbox import has_sandbox, shared_directory
 from kube_actors.simulation import determinism
 from kube_actors.simulation.files import HostView
 from kube_actors.simulation.in_process import epoch_of, host_guests
@@ -66,6 +68,8 @@ class Program:
         files: Contents that the operator finds at these absolute paths.
         workdir: Its working directory, if not the current one.
         copies: Files or directories of which the operator finds a copy at these absolute paths.
+        sandbox: Gives it its own processes, and a throwaway layer over this machine's files, which
+            its runs share.
 
     Raises:
         ValueError: The program does not exist or cannot run on this platform.
@@ -84,6 +88,7 @@ class Program:
         files: Mapping[str, str | bytes] | None = None,
         workdir: str | Path | None = None,
         copies: Mapping[str, str | Path] | None = None,
+        sandbox: bool = False,
     ) -> None:
         self.arguments = given_arguments(Program, locals())
         if not callable(source) and not has_posix_processes():
@@ -105,6 +110,13 @@ class Program:
             self._source = evolve(self._source, directory=os.path.abspath(workdir))
             if self._source.is_module and self._source.search_path == os.getcwd():
                 self._source = evolve(self._source, search_path=self._source.directory)
+        self._shared: str | None = None
+        if sandbox and not isinstance(self._source, Invocation):
+            raise ValueError("sandbox needs a file or module, not a function")
+        if sandbox and isinstance(self._source, Invocation) and has_sandbox():
+            self._shared = shared_directory(self)
+            prefix = process.sandbox_prefix([self._shared], makes_namespaces=True)
+            self._source = evolve(self._source, sandbox=tuple(prefix))
         self._env = dict(env or {})
         if interpreter and os.path.isdir(scripts := os.path.abspath(f"{interpreter}/bin")):
             self._env.setdefault("PATH", os.pathsep.join([scripts, *os.get_exec_path()]))
@@ -169,13 +181,23 @@ class Program:
         return f"lines of {Path(self._source.target).name} that never ran: {missed or 'none'}"
 
 
+def runs_directory(operator: object) -> str | None:
+    """Return where the directories of an operator's runs must be made; None means anywhere.
+
+    The sandbox of a ``Program`` outlives its runs, so it shares the parent of their directories.
+    """
+    return operator._shared if isinstance(operator, Program) else None
+
+
 class _RealTimeProgram(Command):
     """A ``Program`` in an ordinary process, which has the same files and reaches no real host."""
 
     def __init__(
         self, invocation: Invocation, env: Mapping[str, str], files: Mapping[str, bytes]
     ) -> None:
-        super().__init__(invocation.operator_command(), env, skip_idle=False)
+        super().__init__(
+            invocation.operator_command(), env, skip_idle=False, sandbox=bool(invocation.sandbox)
+        )
         self._files = files
 
     def life(self, stage: Stage) -> OperatorInstance:

@@ -7,19 +7,19 @@ from contextlib import ExitStack, suppress
 from copy import copy
 from pathlib import Path
 
-import anyio
 from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import StatusError
 from kube_actors.apiserver import Request, decode_body
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
-from kube_actors.cluster.kind_replacement import client_environment, temporary_kubeconfig
+from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
+from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.store.messages import Watch
 
@@ -93,11 +93,9 @@ class ClientRun(OperatorRun):
 
 async def _run_client(command: Sequence[str], kubeconfig: Path) -> int:
     """Run a command on our terminal, with its output on stderr. Nothing of it outlives the call."""
-    await anyio.lowlevel.checkpoint()
-    merged = {**os.environ, **client_environment(kubeconfig)}
-    env = {name: value for name, value in merged.items() if value is not None}
+    prefix, env = await run_in_thread(confine_to, kubeconfig)
     with ExitStack() as stack:
-        process = _start(command, env, stack)
+        process = _start([*prefix, *command], env, stack)
         return exit_code(await run_in_thread(process.wait, abandon_on_cancel=True))
 
 

@@ -4,6 +4,8 @@ import os
 import re
 import select
 import signal
+import socket
+import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
@@ -41,7 +43,7 @@ class Channel:
         self._poll = select.poll()
         self._poll.register(self._socket, select.POLLIN)
         try:
-            self._group = int.from_bytes(self._receive())
+            self._group = self._receive_pid(in_namespace=bool(invocation.sandbox))
         except (OSError, EOFError):
             self.close()
             why = f"{invocation.interpreter} does not start as Python 3.8 or later"
@@ -92,6 +94,15 @@ class Channel:
         self._group = 0
         self._socket.close()
         self._output.close()
+
+    def _receive_pid(self, *, in_namespace: bool) -> int:
+        if not in_namespace:
+            return int.from_bytes(self._receive())
+        # The guest's own number means another process here. The kernel translates credentials.
+        self._wait()
+        credentials = self._socket.recvmsg(1, socket.CMSG_SPACE(12), socket.MSG_PEEK)[1]
+        self._receive()
+        return int.from_bytes(credentials[0][2][:4], sys.byteorder)
 
     def _receive(self) -> bytes:
         data, end = bytearray(), 4

@@ -43,6 +43,7 @@ class Invocation:
     """A Python program. ``target`` is a file, a module, or with ``is_code`` source text.
 
     ``search_path`` is ``sys.path[0]``, and ``directory`` is the working directory, if not ours.
+    ``sandbox`` has the words before the interpreter that start it in a PID namespace.
     """
 
     interpreter: str
@@ -52,6 +53,7 @@ class Invocation:
     search_path: str
     directory: str = ""
     is_code: bool = False
+    sandbox: tuple[str, ...] = ()
 
     def with_arguments(self, more: Sequence[str]) -> "Invocation":
         """Return this with more arguments at the end."""
@@ -145,7 +147,7 @@ class _Template:
         self.errors = tempfile.TemporaryFile()  # noqa: SIM115
         with closing(theirs):
             self.process = subprocess.Popen(
-                [invocation.interpreter, "-u", *script],
+                [*invocation.sandbox, invocation.interpreter, "-u", *script],
                 env=env,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
@@ -185,7 +187,8 @@ def fork_guest(
     from the same preloaded template process, which first imports the modules ``preload``.
     """
     env = {name: value for name, value in env.items() if name.startswith(IMPORT_VARIABLES)}
-    key = (invocation.interpreter, invocation.search_path, os.getcwd(), frozenset(env.items()))
+    command = (*invocation.sandbox, invocation.interpreter)
+    key = (command, invocation.search_path, os.getcwd(), frozenset(env.items()))
     if key in _templates and _templates[key].has_died():
         _templates.pop(key).close()
     template = _templates.pop(key) if key in _templates else _Template(invocation, env)
@@ -193,6 +196,8 @@ def fork_guest(
     if len(_templates) > _TEMPLATES_MAX:
         _templates.pop(next(iter(_templates))).close()
     ours, theirs = _socket_pair()
+    if invocation.sandbox:
+        ours.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
     body = marshal.dumps(list(preload), 4)
     ours.sendall(len(body).to_bytes(4) + body)
     # If the template is dead, the caller finds the channel closed.

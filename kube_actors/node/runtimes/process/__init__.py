@@ -15,14 +15,22 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
     from kube_actors.node.runtimes.process.sandbox import (
         Volumes,
+        covering_prefix,
         namespaces_unavailable,
         oci_program,
+        prefix_obstacle,
+        sandbox_obstacle,
+        sandbox_prefix,
     )
     from kube_actors.node.runtimes.process.watch import GroupWatch
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "covering_prefix",
+    "prefix_obstacle",
+    "sandbox_obstacle",
+    "sandbox_prefix",
     "FILE_BYTES_MAX",
     "GroupWatch",
     "ProcessGroup",

@@ -3,10 +3,16 @@
 ``MountedSandbox`` runs host programs in Linux namespaces with volumes at their real paths, and
 ``LinkedSandbox``, the fallback if the kernel denies namespaces, runs them in a directory with
 symbolic links to the volumes. Those two need neither root nor images, while ``BundleSandbox`` runs
-an OCI image with runc or crun.
+an OCI image with runc or crun. ``sandbox_prefix`` gives the first to a command without a node.
 """
 
 from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_program, oci_version
+from kube_actors.node.runtimes.process.sandbox.commands import (
+    covering_prefix,
+    prefix_obstacle,
+    sandbox_obstacle,
+    sandbox_prefix,
+)
 from kube_actors.node.runtimes.process.sandbox.isolation import Isolation, namespaces_unavailable
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
@@ -15,6 +21,10 @@ from kube_actors.node.runtimes.process.sandbox.sandbox import ContainerSandbox
 from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 
 __all__ = [
+    "covering_prefix",
+    "prefix_obstacle",
+    "sandbox_obstacle",
+    "sandbox_prefix",
     "BundleSandbox",
     "ContainerSandbox",
     "Isolation",

@@ -28,13 +28,13 @@ from kube_actors.node.runtimes.protocol import RuntimeRefused
 from kube_actors.serialization import remove_tree
 
 _PACKAGE = f"{__package__}.launcher"
-_SCRIPT = f"""
+PRELUDE = f"""
 import sys
 package = sys.modules[{_PACKAGE!r}] = type(sys)("launcher")
 package.__path__ = [{str(Path(__file__).with_name("launcher"))!r}]
-from {_PACKAGE}.orders import main
-main(sys.argv[1])
 """
+"""Source code that makes the launcher importable without its parent packages."""
+_SCRIPT = f"{PRELUDE}from {_PACKAGE}.orders import main; main(sys.argv[1])"
 Joined = Sequence[tuple[int, tuple[str, ...]]]
 """The namespaces to join: pairs of a pidfd or namespace descriptor, and namespace types."""
 _ANSWER_S_MAX = 30.0

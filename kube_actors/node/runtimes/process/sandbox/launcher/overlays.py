@@ -78,6 +78,8 @@ class WritableLayer:
         self._needed = sorted(map(os.path.realpath, paths))
         self._overlays: list[int] = []
         self._attempts = 0
+        self.uppers: dict[str, str] = {}
+        """For each overlaid host directory, the one that gets what is written there."""
         os.makedirs(self._directory)
         if order["layer"] == IN_MEMORY:
             mount("tmpfs", self._directory, "tmpfs", MS_NODEV, "mode=0755")
@@ -150,6 +152,7 @@ class WritableLayer:
         except OSError:
             return False
         self._overlays.append(os.open(place, os.O_PATH))
+        self.uppers[path] = upper
         return True
 
     def _copy_up_needed(self, path: str, upper: str) -> None:

@@ -27,7 +27,7 @@ _DEV_OPTIONS = "mode=0755,size=65536k"
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 
 
-def build_container_root(order: dict[str, Any]) -> None:
+def build_container_root(order: dict[str, Any]) -> WritableLayer:
     """Build the container's root from host directories and its own mounts, and chroot into it.
 
     ``order`` is the node's request that describes the container. Mount targets and links that come
@@ -78,6 +78,7 @@ def build_container_root(order: dict[str, Any]) -> None:
     if order["sealed"]:
         layer.seal()
         seal(os.open("/", os.O_PATH))
+    return layer
 
 
 def _make_owned(order: dict[str, Any]) -> None:
