@@ -9,6 +9,8 @@ from kube_actors.faults import (
     DiskLoss,
     DiskSlow,
     Entry,
+    Kill,
+    MisdirectedWrite,
     RemoveMember,
     Schedule,
 )
@@ -130,3 +132,10 @@ def test_an_impossible_command_is_rejected_before_the_run() -> None:
         Administer("store/1", api="http")
     with pytest.raises(ScheduleError, match="master/1"):
         ClusterSimulation(1, schedule=Schedule([Entry(1, Administer("master/1"))]))
+
+
+@pytest.mark.system
+def test_a_damaged_disk_is_healed_while_the_leader_would_refuse_a_rebuild() -> None:
+    schedule = Schedule([Entry(0.5, MisdirectedWrite("store/1"), 1), Entry(1, Kill("master/2"), 2)])
+    plan = Plan(shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
+    assert ClusterSimulation(1, schedule=schedule, plan=plan).result("cluster").findings == ()

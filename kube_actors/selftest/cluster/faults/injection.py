@@ -121,7 +121,7 @@ class ClusterInjector(ScheduleInjector):
         if isinstance(active.fault, DAMAGING):
             for master in map(_master_number, active.targets):
                 if self._disks[master].is_damaged:
-                    await self._rebuild(master)
+                    self._rebuild(master)
 
     def _select(self, fault: faults.TargetedFault, names: Iterable[str]) -> tuple[str, ...]:
         """Return the ``names`` that the fault's selectors match, given the store's leader."""
@@ -179,14 +179,23 @@ class ClusterInjector(ScheduleInjector):
                 with self._faults.kill(f"master/{master}"):
                     await damage_disk(self._disks[master], fault)
 
-    async def _rebuild(self, master: int) -> None:
-        """Rebuild a store member, and renew the kills that rebuilding it ends."""
+    def _rebuild(self, master: int) -> None:
+        """Rebuild a store member, and renew the kills that rebuilding it ends.
+
+        It marks the disk as ``store rebuild DIRECTORY`` does. ``Cluster.rebuild_store`` would hold
+        up the schedule, and be refused while other faults are active.
+        """
         targets_before = [
             (handles, handle, handle.remaining)
             for handles in self._handles.values()
             for handle in handles
         ]
-        await self._cluster.rebuild_store(master)
+        disk = self._disks[master]
+        identity = disk.load()
+        self._faults.kill(f"master/{master}")
+        disk.keep(identity.marked_for_rebuild(identity.member or master))
+        self._faults.disk_replaced(master)
+        self._faults.revive(f"master/{master}")
         for handles, handle, names in targets_before:
             for name in names:
                 if name in handle.remaining:
