@@ -32,7 +32,7 @@ def test_kernel():
 
 def run(directory: Path, source: str, *options: str, **variables: str) -> str:
     (directory / "tests").mkdir()
-    for name in ("__init__.py", "suites.py", "programs.py", "time_limit.py"):
+    for name in ("__init__.py", "suites.py", "programs.py", "polling.py", "time_limit.py"):
         shutil.copy(Path(__file__).with_name(name), directory / "tests")
     files = {"test_it.py": source, "pytest.ini": "[pytest]\nmarkers =\n system\n soak"}
     return run_suite(directory, files, "-rf", "-p", "tests.suites", *options, **variables)

@@ -21,6 +21,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 from hypothesis.internal.conjecture import providers
 
+from tests.polling import pause
 from tests.suites import FIRST_SEED
 
 SEARCH_S = 15.0
@@ -162,7 +163,7 @@ class TimeLimit:
                 if waiting and len(running) < forks:
                     until_s = now_s + min(left_s, slice_s(waiting, forks * left_s))
                     running.append(Fork(waiting.popleft(), directory / str(len(waiting)), until_s))
-                time.sleep(POLL_S)
+                pause(POLL_S)
                 for fork in [fork for fork in running if fork.poll()]:
                     running.remove(fork)
                     self._report(fork)

@@ -90,7 +90,7 @@ STORE = {
     "a new leader ignores existing leases": (0, "lease-ends"),
     "restores leases without their keys": (0, "history-whole"),
     "never clears the NOSPACE alarm": (2, "store-heals"),
-    "removes WAL segments too early": (7, "files-faithful"),
+    "removes WAL segments too early": (9, "files-faithful"),
 }
 
 CLUSTER = {

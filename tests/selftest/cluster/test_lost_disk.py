@@ -6,14 +6,16 @@ its old ID (``damage-refused``).
 
 import pytest
 
-from kube_actors.faults import Schedule
+from kube_actors.faults import DiskLoss, Entry, Partition, Schedule
 from kube_actors.selftest import find_mutants
 from kube_actors.selftest.cluster import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.faults import Shape
-from kube_actors.simulation import Fault
 
-LOST = Schedule((Fault(0.147, "disk-lost", ("store/1",), 1.103),))
-IDLE = Plan(shape=Shape(nodes=1, faults_s=2.0), users=0, registers=False, settle_s=5.0)
+# It hears no peer for longer than an election timeout.
+LOST = Schedule(
+    [Entry.at(0.1, Partition("store/1"), 2.0), Entry.at(0.147, DiskLoss("store/1"), 4.0)]
+)
+IDLE = Plan(shape=Shape(nodes=1, faults_s=4.0), users=0, registers=False, settle_s=5.0)
 
 
 def violations_found() -> dict[str, object]:
@@ -31,4 +33,4 @@ def test_a_member_that_lost_its_disk_serves_nothing_before_it_is_rebuilt() -> No
 def test_wiped_member_that_rejoins_with_its_old_id_is_detected() -> None:
     (mutant,) = find_mutants(("bootstraps an empty disk after a timeout",))
     with mutant.injected():
-        assert violations_found() != {}
+        assert "damage-refused" in violations_found()
