@@ -139,3 +139,8 @@ def test_a_damaged_disk_is_healed_while_the_leader_would_refuse_a_rebuild() -> N
     schedule = Schedule([Entry(0.5, MisdirectedWrite("store/1"), 1), Entry(1, Kill("master/2"), 2)])
     plan = Plan(shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
     assert ClusterSimulation(1, schedule=schedule, plan=plan).result("cluster").findings == ()
+
+
+@pytest.mark.system
+def test_the_operator_notices_a_removal_that_commits_after_its_request_failed() -> None:
+    assert_seeds_pass("store-membership", range(5003, 5004))

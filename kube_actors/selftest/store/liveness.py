@@ -46,6 +46,7 @@ async def recover(state: RecoveryState) -> None:
     while problems and anyio.current_time() < deadline_s:
         await anyio.sleep(POLL_S)
         await state.injector.rebuild_damaged()
+        await state.operator.finish_removals()
         problems = await state.administrator.membership_problems(state.operator.actor)
         for slot in _members(state):
             if slot.at not in probed_slots:

@@ -61,6 +61,7 @@ class Operator:
         self._survives_without = spares
         self._on_compacted = on_compacted
         self._membership_lock = anyio.Lock()
+        self._failed_removals: set[int] = set()
         self.compacted = 0
         self.saved: list[tuple[str, SavedSnapshot]] = []
         """The saved snapshots, each with its member's address."""
@@ -120,6 +121,13 @@ class Operator:
         with suppress(ActorError):
             await self.client().disarm_alarm(0, AlarmKind.NOSPACE)
 
+    async def finish_removals(self) -> None:
+        """Vacate the slots of stopped members whose removal took effect after it had failed."""
+        for slot in self._group.occupied:
+            may_be_removed = slot.error_text and slot.member in self._failed_removals
+            if may_be_removed and not await self._member_id_in(slot, slot.member):
+                await self._group.vacate(slot)
+
     async def _add_member(self, slot: MemberSlot, *, learner: bool) -> None:
         """Add a member to the group and start it in ``slot``, unless the slot is taken or dead.
 
@@ -172,5 +180,6 @@ class Operator:
             except ActorError:
                 # A lost disk takes a rebuilt member's ID with it, so any ID may be in the slot.
                 if await self._member_id_in(slot, member_id):
+                    self._failed_removals.add(member_id)
                     return
             await self._group.vacate(slot)
