@@ -34,7 +34,8 @@ NEAR_USERS = re.compile(
 NOT_USERS_TEXT = {
     "apiserver.protobuf.types": "package data",
     "cli.examples": "package data, and the copies that it compares with them",
-    "cli.store": "binary snapshots",
+    "cli.sim.reports": "the page that it has just written",
+    "cli.snapshot": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "campaign.report.templates": "package data",
     "operators.runners.namespace_init": "the hosts file that we wrote",

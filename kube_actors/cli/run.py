@@ -20,7 +20,7 @@ from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
-from kube_actors.cluster import check_kubeconfig, in_kubeconfig, write_kubeconfig
+from kube_actors.cluster import check_kubeconfig, has_one_cluster, in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kind_replacement import (
     client_environment,
     describe_cluster,
@@ -106,10 +106,12 @@ class _Run:
         if named := options["kubeconfig"]:
             check_kubeconfig(named)
         async with cluster, AsyncExitStack() as stack:
-            # The command gets a file of its own: in a shared one, anybody may switch the context.
             write_kubeconfig(kubeconfig, cluster.kubeconfig)
             if named:
                 stack.enter_context(in_kubeconfig(named, cluster.kubeconfig, switch_back=True))
+                # In a shared file, anybody may switch the context while the command runs.
+                if has_one_cluster(named):
+                    kubeconfig = named
             lines = await options.serve_extras(cluster, (named or kubeconfig).parent, stack)
             for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
                 echo(f"kube-actors: {line}", err=True)

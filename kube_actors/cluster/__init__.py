@@ -40,7 +40,12 @@ from kube_actors.cluster.entry_point import run
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED, fork_with_loop
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number
-from kube_actors.cluster.kubeconfig_file import check_kubeconfig, in_kubeconfig, write_kubeconfig
+from kube_actors.cluster.kubeconfig_file import (
+    check_kubeconfig,
+    has_one_cluster,
+    in_kubeconfig,
+    write_kubeconfig,
+)
 from kube_actors.cluster.lifecycle import AlreadyRunning, NotRunning
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
@@ -97,6 +102,7 @@ __all__ = [
     "sweep_scratch",
     "check_kubeconfig",
     "in_kubeconfig",
+    "has_one_cluster",
     "write_kubeconfig",
 ]
 

@@ -15,7 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kube_actors.cluster.kubeconfig_merge import Config, merged, with_free_names, without
+from kube_actors.cluster.kubeconfig_merge import Config, is_in_use, merged, with_free_names, without
 from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import (
     ANY_FILE,
@@ -44,6 +44,11 @@ def check_kubeconfig(path: Path) -> None:
     _read(expand_home(path))
 
 
+def has_one_cluster(path: Path) -> bool:
+    """Check whether a kubeconfig file has exactly one cluster. Raises OutputError."""
+    return len(_read(path).get("clusters") or ()) == 1
+
+
 def write_kubeconfig(path: Path, kubeconfig: Config) -> Path:
     """Merge a kubeconfig into a file that only its owner can read. Raises OSError."""
     path = expand_home(path)
@@ -56,11 +61,12 @@ def in_kubeconfig(path: Path, kubeconfig: Config, *, switch_back: bool = False) 
     """Merge a cluster into a file, and afterwards remove it if the file has other clusters.
 
     No context is current then, so that a client that still means this cluster reaches no other.
-    ``switch_back`` restores the earlier one instead. Raises OSError, but only on entry.
+    ``switch_back`` restores the earlier one instead, and never switches away from a running
+    cluster of ours. Raises OSError, but only on entry.
     """
     path = expand_home(path)
     absolute, process = path.absolute(), os.getpid()
-    added, earlier = _add(path, kubeconfig)
+    added, earlier = _add(path, kubeconfig, yields=switch_back)
     try:
         yield path
     finally:
@@ -71,12 +77,14 @@ def in_kubeconfig(path: Path, kubeconfig: Config, *, switch_back: bool = False) 
             logger.warning("the stopped cluster stays in a kubeconfig: %s", error)
 
 
-def _add(path: Path, kubeconfig: Config) -> tuple[Config, str]:
+def _add(path: Path, kubeconfig: Config, *, yields: bool = False) -> tuple[Config, str]:
     """Return the entries under the names that they got, and the context that was current."""
     check_output(path, ANY_FILE)
     with _locked(path):
         old = _read(path)
         added = with_free_names(kubeconfig, old, _is_stopped) if old else kubeconfig
+        if yields and is_in_use(old, _is_stopped):
+            added = added | {"current-context": ""}
         try:
             new = merged(old, added)
         except ValueError as error:

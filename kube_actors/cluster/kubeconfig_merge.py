@@ -76,6 +76,13 @@ def without(config: Config, added: Config, current: str = "") -> Config:
     return result
 
 
+def is_in_use(config: Config, is_stopped: Callable[[str], bool]) -> bool:
+    """Check whether the current context is that of a running cluster of ours."""
+    current = config.get(_CURRENT) or ""
+    server = _entries(config, "clusters").get(current, {}).get("server") or ""
+    return current.startswith(_NAME) and bool(server) and not is_stopped(server)
+
+
 def _cluster_name(cluster: Config, old: Config, is_stopped: Callable[[str], bool]) -> str:
     clusters, contexts = _entries(old, "clusters"), _entries(old, "contexts")
 

@@ -1,6 +1,7 @@
 """A kubeconfig is shared with other clusters and programs, and none of them loses an entry."""
 
 import os
+import shlex
 import socket
 import sys
 import time
@@ -141,3 +142,12 @@ def test_the_command_of_run_keeps_its_cluster_when_the_context_is_switched(path)
     words = ["run", "--runtime=simulated", "--kubeconfig=config", "--", "sh", "-c", script]
     done = kube_actors(*words, cwd=path.parent)
     assert (done.returncode, read(path)) == (0, before), done.stderr
+
+
+@pytest.mark.system
+def test_run_passes_on_a_file_of_its_own_which_a_second_run_does_not_switch(tmp_path) -> None:
+    run = ["run", "--runtime=simulated", "--nodes=0", "--kubeconfig=config", "--", "sh", "-c"]
+    inner = 'test ! "$KUBECONFIG" -ef config && grep -x "current-context: kube-actors" config'
+    second = shlex.join([sys.executable, "-m", "kube_actors", *run, inner])
+    done = kube_actors(*run, f'test "$KUBECONFIG" -ef config && {second}', cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
