@@ -164,3 +164,14 @@ async def test_members_that_wait_for_their_disks_are_not_called_cut_off():
         with suppress(ActorError):
             await cluster.store.txn(put(b"a"))
         assert "store/3 without a leader" in (await cluster.status())["health"]
+
+
+async def test_a_rebuilt_member_that_loses_its_directory_is_not_taken_for_removed(tmp_path):
+    async with bare(data_dir=tmp_path) as cluster:
+        await cluster.rebuild_store(2)
+        await anyio.sleep(5)
+    shutil.rmtree(tmp_path / "store/2")
+    async with bare(data_dir=tmp_path) as cluster:
+        await anyio.sleep(3)
+        assert "run `kube-actors store rebuild`" in str(cluster.disk_errors)
+        assert (await cluster.status())["health"].startswith("DEGRADED")

@@ -163,6 +163,13 @@ class PeerHandshakes:
         replica = self._replica
         state = replica.applied.state
         member_id = greeting.member
+        removed = state.roster.was_removed(member_id)
+        disk = state.roster.started.get(member_id, 0)
+        if removed:
+            # If it was rebuilt under a later ID, it has not left: its disk is empty or outdated.
+            for later, later_disk in state.roster.started.items():
+                if later > member_id and self._addresses.address(later) == source:
+                    removed, disk = False, later_disk
         reply = Greeted(
             replica.number,
             replica.raft.leader,
@@ -170,10 +177,10 @@ class PeerHandshakes:
             asker=member_id,
             life=greeting.life,
             incarnation=self._incarnation.number,
-            known=self._incarnation.known(member_id, state.roster.started.get(member_id, 0)),
+            known=self._incarnation.known(member_id, disk),
             group=state.roster.identity,
             lived=state.sessions.incarnation(member_id),
-            removed=state.roster.was_removed(member_id),
+            removed=removed,
             acknowledged=replica.raft.match_index(member_id),
         )
         replica.actor.tell(source, reply)
