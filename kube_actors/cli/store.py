@@ -181,7 +181,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     whose = f" of member {number}" if number else ""
     echo(
         f"{target}: the log{whose} {fate}; start it, and it gets everything from its peers "
-        "under a new number"
+        "under a new number, if they have a majority"
     )
 
 

@@ -63,6 +63,7 @@ from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.cluster.store_administration import StoreAdministration
+from kube_actors.cluster.store_layout import check_store_layout
 from kube_actors.invariants import Livelock, Violation
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
@@ -161,6 +162,7 @@ class Assembly(Lifecycle):
         ):
             if self._keeps_store:
                 config, protocol = self.config, self.protocol.name if self.protocol else ""
+                check_store_layout(self.config.data_dir)
                 record_master_count(config.data_dir, config.masters, str(config.quorum), protocol)
             listener, host, port = await listen(self.config.listen)
             async with listener or nullcontext(), self._serving(listener, host, port):

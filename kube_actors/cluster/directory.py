@@ -72,6 +72,8 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
     Raises OSError, also if there is a store already or a cluster runs there.
     """
     store = data_dir / "store"
+    if any(data_dir.glob("log-*.seg")):
+        raise DataDirectoryError(f"{data_dir} is a member's directory: restore into a new one")
     if store.exists() and any(store.iterdir()):
         raise DataDirectoryError(f"{store} is not empty: restore into a new directory")
     if data_dir.exists() and any(data_dir.iterdir()):

@@ -19,6 +19,7 @@ from kube_actors.cluster.config import ClusterConfig
 from kube_actors.cluster.faults import Faults, cached, most_stores_failed
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
+from kube_actors.cluster.store_layout import LOST_MAJORITY
 
 READY_POLL_S = 0.02
 _LIST_S = 1.0
@@ -101,7 +102,7 @@ def _check_disks(faults: Faults) -> None:
     if most_stores_failed(
         one for one in faults.machines.values() if one.name.startswith("master/")
     ):
-        raise NotReady(f"the store cannot be opened: {'; '.join(faults.troubles)}")
+        raise NotReady(f"the store cannot be opened: {'; '.join(faults.troubles)}; {LOST_MAJORITY}")
 
 
 def _check_crashes(config: ClusterConfig, faults: Faults) -> None:

@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 import kube_actors
 from kube_actors.cli.command import main
+from kube_actors.cluster.store_layout import check_store_layout
 from kube_actors.store import Range, decode_saved
 from tests.cluster.test_store_safety import at, bare
 from tests.store.groups import put
@@ -118,3 +119,20 @@ def test_a_restore_that_fails_at_its_last_member_leaves_no_store(stopped, existi
     assert not list(Path().rglob("*store*"))
     assert snapshot("restore", "f", "--data-dir", "new").exit_code == 0
     assert has_last_write("new")
+
+
+def test_a_restore_for_another_kind_of_start_is_not_taken_for_an_empty_directory(stopped):
+    Path("f").write_bytes(stopped.late)
+    snapshot("restore", "f", "--data-dir", "one", "--one")
+    with pytest.raises(OSError, match="holds one master, not a whole cluster"):
+        has_last_write("one")
+    with pytest.raises(OSError, match="holds a whole cluster, not one master"):
+        check_store_layout(stopped.data, one_member=True)
+
+
+def test_a_restore_refuses_a_members_directory_and_a_revision_that_would_overflow(stopped):
+    Path("f").write_bytes(stopped.late)
+    restore = ("restore", "f", "--data-dir")
+    assert "a member's directory" in snapshot(*restore, stopped.data / "store/1").stderr
+    assert "at or below" in snapshot(*restore, "new", "--bump-revision", 2**63 - 1).stderr
+    assert not Path("new").exists()

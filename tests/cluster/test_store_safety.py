@@ -16,7 +16,7 @@ from kube_actors.store import (
     member_address,
     prepare_rebuild,
 )
-from kube_actors.store.backup import NotAMember
+from kube_actors.store.backup import NotAMember, salvage_snapshot
 from tests.cluster.few_controllers import only
 from tests.store.groups import put
 
@@ -175,3 +175,20 @@ async def test_a_rebuilt_member_that_loses_its_directory_is_not_taken_for_remove
         await anyio.sleep(3)
         assert "run `kube-actors store rebuild`" in str(cluster.disk_errors)
         assert (await cluster.status())["health"].startswith("DEGRADED")
+
+
+async def test_one_foreign_directory_stops_only_its_own_member_and_is_not_saved(tmp_path):
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    for data_dir in (ours, theirs):
+        async with bare(data_dir=data_dir) as cluster:
+            await cluster.store.txn(put(data_dir.name.encode()))
+    shutil.rmtree(ours / "store/1")
+    (theirs / "store/1").rename(ours / "store/1")
+    with pytest.raises(NotAMember, match="different clusters"):
+        salvage_snapshot(ours)
+    async with bare(data_dir=ours) as cluster:
+        assert [error[:7] for error in cluster.disk_errors] == ["store/1"]
+        assert (await cluster.store.range(Range(b"ours"))).kvs
+        await cluster.rebuild_store(1)
+        await anyio.sleep(5)
+    assert b"ours" in b"".join(salvage_snapshot(ours)[0])

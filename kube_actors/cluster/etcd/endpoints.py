@@ -19,7 +19,7 @@ from kube_actors.cluster.keys import ClusterKeys, check_replaceable
 from kube_actors.cluster.processes import PkiDirectory
 from kube_actors.serialization import make_private_directory, write_private
 from kube_actors.store import member_address
-from kube_actors.store.messages import ROOT, GetStatus, MemberNotFound, UpdateMember
+from kube_actors.store.messages import ROOT, GetStatus, UpdateMember
 
 if TYPE_CHECKING:
     from kube_actors.etcd import ClientCertificates
@@ -90,10 +90,8 @@ async def _announce(actor: Actor, member: Address, url: str, name: str) -> None:
             # A rebuilt member has another id than the number in its address.
             status = await actor.call(member, GetStatus())
             await actor.call(member, UpdateMember(status.member, client_urls=(url,), name=name))
-        except MemberNotFound:
-            return
         except ActorError:
-            # No quorum, or the member is down: a client's list of members can wait for it.
+            # No quorum, or the member is down or being rebuilt: the list of members can wait.
             await anyio.sleep(ANNOUNCE_AGAIN_S)
         else:
             return

@@ -32,6 +32,7 @@ from kube_actors.cluster.keys import cluster_number, keys_for
 from kube_actors.cluster.lifecycle import Lifecycle
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
+from kube_actors.cluster.store_layout import LOST_MAJORITY, check_store_layout
 from kube_actors.serialization import expand_home
 from kube_actors.store import MemberConfig, StoreClient, member_address
 from kube_actors.store.messages import ListMembers
@@ -115,6 +116,7 @@ class StoreServer(Lifecycle):
     async def _live(self) -> AsyncIterator[None]:
         try:
             with cluster_directory(self._data_dir) as directory:
+                check_store_layout(self._data_dir)
                 record_master_count(self._data_dir, len(self._machines))
                 async with self._serving(directory):
                     yield
@@ -164,6 +166,8 @@ class StoreServer(Lifecycle):
                         return
                 await anyio.sleep(POLL_S)
         why = "; ".join(self.problems) or f"no quorum within {self._ready_timeout_s:g} s"
+        if most_stores_failed(self._machines):
+            why += f"; {LOST_MAJORITY}"
         raise NotReady(f"the store did not start: {why}")
 
     async def _all_listed(self, actor: Actor, urls: list[str]) -> bool:

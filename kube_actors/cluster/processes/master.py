@@ -74,6 +74,7 @@ from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.processes.store_errors import read_store_errors, serve_store_error
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
+from kube_actors.cluster.store_layout import check_store_layout
 from kube_actors.faults import Pause
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.serialization import make_private_directory
@@ -226,6 +227,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             cluster_directory(options.data_dir) as directory,
             dns_sockets(plan, shared_socket, wanted=True) as dns,
         ):
+            check_store_layout(directory, one_member=True)
             _keep_cluster(directory, self.cluster, options.pki)
             _keep_place(directory, options.join, name, promote=not options.learner)
             api = await self._listen()

@@ -14,6 +14,7 @@ from kube_actors.store.backup.directories import NotAMember, setting_of
 from kube_actors.store.backup.snapshot_file import encode_saved
 from kube_actors.store.disk import (
     CorruptLog,
+    IdentityFile,
     NewerFormat,
     Recovered,
     StateSnapshot,
@@ -21,7 +22,7 @@ from kube_actors.store.disk import (
     read_directory,
     unlock_directory,
 )
-from kube_actors.store.messages import decode_batch
+from kube_actors.store.messages import Command, MemberStarted, decode_batch
 from kube_actors.store.state import Applied, State
 
 
@@ -52,6 +53,14 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
     if best is None or _last_entry(logs[best]) == (0, 0):
         remedy = "give a --data-dir of `up` or `master`, or a damaged-N directory of a rebuild"
         raise NotAMember("; ".join((f"{directory} holds no member's log: {remedy}", *notes)))
+    own = _lineage(best, logs[best])
+    for member, log in logs.items():
+        other = own if member == best else _lineage(member, log)
+        if own and other and own.isdisjoint(other):
+            raise NotAMember(
+                f"{member} and {best} may hold different clusters: give the directory of the "
+                "member to save; the second has the later log"
+            )
     snapshot = _replayed(logs[best])
     return encode_saved(snapshot, may_be_behind=True), [*notes, f"read the log in {best}"]
 
@@ -70,15 +79,31 @@ def _last_entry(log: Recovered) -> tuple[int, int]:
     return (last.term, last.index) if last else (0, 0)
 
 
+def _commands(log: Recovered) -> Iterator[Command]:
+    for entry in log.entries:
+        if entry.type is EntryType.NORMAL and entry.data:
+            yield from decode_batch(entry.data).commands
+
+
+def _lineage(member: Path, log: Recovered) -> set[int]:
+    """Return the random IDs that a member shares with its group: of a restore, and of disks."""
+    requests = (command.request for command in _commands(log))
+    known = {each.incarnation for each in requests if isinstance(each, MemberStarted)}
+    if log.snapshot is not None:
+        roster = log.snapshot.state.roster
+        known |= {roster.group, *(disk for _, disk in roster.started)}
+    with suppress(CorruptLog):
+        known.update(IdentityFile(member).load().founders)
+    return known - {0}
+
+
 def _replayed(log: Recovered) -> StateSnapshot:
     """Apply a log, except for its changes of the members, which a restore discards."""
     applied = Applied(ConfigState())
     if log.snapshot is not None:
         applied.replace(State.restore(log.snapshot.state), log.snapshot.metadata)
     state = applied.state
-    for entry in log.entries:
-        if entry.type is EntryType.NORMAL and entry.data:
-            for command in decode_batch(entry.data).commands:
-                state.apply(command)
+    for command in _commands(log):
+        state.apply(command)
     term, index = _last_entry(log)
     return StateSnapshot(SnapshotMetadata(index, term, state.roster.config), state.freeze())

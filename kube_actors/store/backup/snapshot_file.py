@@ -49,6 +49,8 @@ _MAGIC_BEHIND = b"kube-actors behd"
 """Replaces ``_MAGIC`` if no majority has confirmed that the state is current."""
 SAVED_PATTERN = rb".{0,64}?(" + _MAGIC + b"|" + _MAGIC_BEHIND + b")"
 """Matches the start of a saved snapshot."""
+_REVISION_MAX = (1 << 63) - (1 << 32)
+"""Revisions are 64-bit integers, and a restored store needs room for more."""
 _END = b"end of saved snapshot "
 _BOLT_MAGIC, _BOLT_MAGIC_OFFSET = 0xED0CDAED.to_bytes(4, "little"), 16
 """Magic number and its offset in a bbolt database, and thus in a real etcd's snapshot."""
@@ -189,6 +191,8 @@ def restored(
     identity = saved.sha256 if isinstance(saved, SavedSnapshot) else ""
     digest = hashlib.sha256(f"{identity}/{token}/{members}/{bump_revision}".encode()).digest()
     keyspace = state.keyspace
+    if keyspace.revision + bump_revision > _REVISION_MAX:
+        raise ValueError(f"bump_revision must leave the revision at or below {_REVISION_MAX}")
     if bump_revision or mark_compacted:
         keyspace = _bump_revision(keyspace, bump_revision)
     config = ConfigState(tuple(range(1, members + 1)))

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from kube_actors.actor import Address, Delivery
 from kube_actors.store.disk import DiskError, ForeignDisk, LostLog
 from kube_actors.store.group.address_book import AddressBook
+from kube_actors.store.group.guards import is_majority
 from kube_actors.store.group.incarnation import LOST, Incarnation, is_restored
 from kube_actors.store.group.membership import Membership
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
@@ -66,6 +67,8 @@ class PeerHandshakes:
         self._fail = fail
         self._config = replica.raft.config_state
         self._foreign: dict[Address, None] = {}
+        self._disputed: set[int] = set()
+        """The peers that reject this member's disk, while it knows them by other disks too."""
         self._verified_peers: dict[Address, int] = {}
         """Member IDs by address of the peers that replied to a greeting of this run."""
         self._last_greeted_tick: dict[Address, int] = {}
@@ -135,7 +138,9 @@ class PeerHandshakes:
         incarnation = self._incarnation
         address = self._replica.actor.address
         raft = self._replica.raft
-        if reply.removed:
+        if self._is_outvoted(reply):
+            self._verified_peers.pop(source, None)
+        elif reply.removed:
             self._membership.ended = True
         elif incarnation.conflicts_with(reply.known):
             if incarnation.begun:
@@ -153,6 +158,22 @@ class PeerHandshakes:
             incarnation.record_confirmation(reply.member, reply.incarnation)
             if incarnation.begun:
                 self.release()
+
+    def _is_outvoted(self, reply: Greeted) -> bool:
+        """Check whether a peer that rejects this member is itself on another cluster's disk.
+
+        Each of the two then takes the other for foreign, so only the side without a majority stops.
+        """
+        incarnation, voters = self._incarnation, self._replica.raft.config_state.voters
+        expected = incarnation.known(
+            reply.member, self._replica.roster.started.get(reply.member, 0)
+        )
+        rejects = reply.removed or incarnation.conflicts_with(reply.known)
+        if not rejects or expected in (-1, 0, reply.incarnation):
+            self._disputed.discard(reply.member)
+            return False
+        self._disputed.add(reply.member)
+        return is_majority(len(set(voters) - self._disputed), len(voters))
 
     def _reply(self, source: Address, greeting: Greeting) -> None:
         """Answer a greeting with what this member knows of the sender, which checks its disk by it.
@@ -192,6 +213,13 @@ class PeerHandshakes:
             self._foreign.pop(source, None)
             return False
         self._verified_peers.pop(source, None)
+        if source not in self._foreign:
+            logger.warning(
+                "%s ignores %s, which holds another cluster: restore all members from one "
+                "snapshot with the same options, or rebuild the one that differs",
+                self._replica.actor.address,
+                source,
+            )
         self._foreign[source] = None
         return True
 
