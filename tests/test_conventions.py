@@ -170,7 +170,10 @@ OWN_FILES = (
 )
 """The writer, and the packages that write only to the kernel and to directories of their own."""
 RAW_WRITERS = {
-    "operators/scenario_recorder/credentials.py": {"symlink_to"},  # in a temporary directory
+    "operators/scenario_recorder/credentials.py": {
+        "copy",
+        "symlink_to",
+    },  # in a temporary directory
     # Temporary directories and the cache.
     "apiserver/auth/pki.py": {"write_private"},
     "campaign/runner/fork_server.py": {"rmtree"},

@@ -103,7 +103,8 @@ def write_report(
         cases.append(junit.Case("the remaining runs", "the test was stopped before its end"))
     page = report.write(directory, cases, "chaos run")
     if patches:
-        write_attachment(directory / "remedies.yaml", patches, output_kinds.REMEDIES)
+        text = output_kinds.REMEDIES_HEADING + patches
+        write_attachment(directory / "remedies.yaml", text, output_kinds.REMEDIES)
     return page
 
 

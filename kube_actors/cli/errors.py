@@ -39,16 +39,21 @@ def server_errors(*kinds: type[Exception], hint: str) -> Iterator[None]:
     from kube_actors.serialization import OutputError
 
     plain: tuple[type[Exception], ...] = (click.ClickException, Escalated, OutputError, *kinds)
+    expected: tuple[type[Exception], ...] = (InvalidConfig, MemoryError, OSError, *plain)
     try:
         yield
-    except* InvalidConfig as refused:
-        raise click.UsageError(first_error(refused)) from None
-    except* plain as failed:
-        raise click.ClickException(first_error(failed)) from None
-    except* MemoryError:
-        raise click.ClickException("the process ran out of memory") from None
-    except* OSError as failed:
-        raise click.ClickException(f"{first_error(failed)} ({hint})") from None
+    except Exception as error:
+        # Not `except*`: early releases of Python 3.11 wrap what it raises in another group.
+        group = ExceptionGroup("", [error])
+        if group.split(expected)[1]:
+            raise
+        if refused := group.subgroup(InvalidConfig):
+            raise click.UsageError(first_error(refused)) from None
+        if failed := group.subgroup(plain):
+            raise click.ClickException(first_error(failed)) from None
+        if group.subgroup(MemoryError):
+            raise click.ClickException("the process ran out of memory") from None
+        raise click.ClickException(f"{first_error(group)} ({hint})") from None
 
 
 def first_error(group: BaseExceptionGroup[Any]) -> str:

@@ -1,4 +1,4 @@
-"""Makes SIGTERM stop a campaign as Ctrl-C does, so that it reports and cleans up."""
+"""Makes SIGTERM and SIGHUP stop a campaign as Ctrl-C does, so that it reports and cleans up."""
 
 import os
 import signal
@@ -8,9 +8,16 @@ from contextlib import contextmanager, suppress
 from types import FrameType
 
 
+def termination_signals() -> list[signal.Signals]:
+    """Return SIGTERM, and SIGHUP unless the platform lacks it or ``nohup`` has it ignored."""
+    if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        return [signal.SIGTERM, signal.SIGHUP]
+    return [signal.SIGTERM]
+
+
 @contextmanager
 def sigterm_as_interrupt(on_sigterm: Callable[[], None]) -> Iterator[None]:
-    """Pass the first SIGTERM to the workers and to the handler of SIGINT, and ignore any other.
+    """Pass the first SIGTERM or SIGHUP to the workers and to SIGINT's handler; ignore the rest.
 
     ``timeout`` and systemd send it to a process and to its group, which must count as one request.
     """
@@ -36,7 +43,7 @@ def sigterm_as_interrupt(on_sigterm: Callable[[], None]) -> Iterator[None]:
         interrupt = signal.getsignal(signal.SIGINT)
         (interrupt if callable(interrupt) else signal.default_int_handler)(signal.SIGINT, frame)
 
-    before = {signal.SIGTERM: signal.signal(signal.SIGTERM, handle)}
+    before = {number: signal.signal(number, handle) for number in termination_signals()}
     # A shell's background job ignores SIGINT, and an event loop then has no orderly way to stop.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         before[signal.SIGINT] = signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -1,4 +1,4 @@
-"""SIGINT and SIGTERM for commands that run until they are stopped."""
+"""SIGINT, SIGTERM and SIGHUP for commands that run until they are stopped."""
 
 import asyncio
 import math
@@ -10,15 +10,16 @@ from contextvars import ContextVar
 import anyio
 from anyio.abc import TaskGroup
 
-_STOPPING = (signal.SIGINT, signal.SIGTERM)
+from kube_actors.cli.interrupts import termination_signals
+
 _waiters: ContextVar[list[anyio.Event]] = ContextVar("waiters")
 
 
 @asynccontextmanager
 async def until_signal() -> AsyncIterator[TaskGroup]:
-    """Yield a task group that is cancelled on SIGINT or SIGTERM, or when the block exits."""
+    """Yield a task group that is cancelled on one of these signals, or when the block exits."""
     _waiters.set([])
-    with receive_signals(_STOPPING) as signals:
+    with receive_signals([signal.SIGINT, *termination_signals()]) as signals:
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(_cancel_on, signals, tasks.cancel_scope)
             yield tasks

@@ -25,7 +25,10 @@ SCRATCH = "kube-actors-"
 # Other kinds of lock do not see flock, so a Python without it would sweep running clusters.
 MARK = "scratch" if find_spec("fcntl") else "scratch.lock"
 """Name of the lock file in a temporary directory; persistent directories use another name."""
-_REPLACED = ("shutdown", "quorum", "protocol", "nodes/*/pods/*", "store/*.new", "store/*/*.new")
+_REPLACED = (
+    *("shutdown", "quorum", "protocol", "network", "ip-version"),
+    *("nodes/*/pods/*", "store/*.new", "store/*/*.new"),
+)
 """What a cluster replaces or deletes in its data directory, whatever it holds."""
 
 
@@ -88,13 +91,22 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
 
 def _foreign_files(directory: Path) -> str:
     """Name a file that a first start in this directory would destroy; empty if there is none."""
-    if any(os.path.isfile(directory / name) for name in ("lock", FORMAT_FILE, "masters")):
+    if _is_data_directory(directory):
         return ""
     with suppress(OSError):  # Opening the directory reports it.
         for pattern in _REPLACED:
             for path in directory.glob(pattern):
                 return f"a cluster would delete {path}: move it, or choose another data directory"
     return ""
+
+
+def _is_data_directory(directory: Path) -> bool:
+    """Check for what a start or a restore leaves; in the first release, that is an empty lock."""
+    for name in (FORMAT_FILE, "masters"):
+        with suppress(OSError):
+            if read_stored_number(directory, name) is not None:
+                return True
+    return os.path.isfile(directory / "lock") and not os.path.getsize(directory / "lock")
 
 
 def sweep_scratch() -> None:
@@ -104,12 +116,20 @@ def sweep_scratch() -> None:
         with suppress(OSError):
             if not hasattr(os, "geteuid") or lock.lstat().st_uid == os.geteuid():
                 unlock_file(lock_file(lock, getattr(os, "O_NOFOLLOW", 0)))
-                remove_tree(lock.parent)
+                if lock.is_file() and lock.read_bytes() == _mark_of(lock.parent):
+                    remove_tree(lock.parent)
+
+
+def _mark_of(scratch: Path) -> bytes:
+    """Return the content of the lock file. It has the name, so that a user's copy is kept."""
+    return b"temporary directory " + os.fsencode(scratch.name)
 
 
 def _hold_scratch(scratch: Path) -> int:
     """Lock a new temporary directory, so that ``sweep_scratch`` leaves it alone."""
     new = scratch / f"{MARK}.new"
+    with suppress(OSError):  # A cluster in memory starts on a full disk too.
+        write_private(new, _mark_of(scratch))
     held = lock_file(new)
     try:
         new.rename(scratch / MARK)

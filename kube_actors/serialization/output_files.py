@@ -65,6 +65,11 @@ class FileKind(NamedTuple):
     name: str
     pattern: bytes
 
+    @classmethod
+    def unchanged(cls, content: bytes) -> "FileKind":
+        """Return the kind of a file that still has this content, judged by its first 64 KiB."""
+        return cls("as it was before", re.escape(content[:_HEAD_BYTES]) + rb"\Z")
+
 
 ANY_FILE = FileKind("a file", b"")
 """For a caller that has read the existing file, and knows that nothing in it is lost."""
@@ -307,13 +312,35 @@ def _copy_in_place(content: BinaryIO, path: Path, private: bool) -> None:
         # Opening it again would truncate a file that the shell has redirected it to.
         for stream in filter(None, (sys.stdout, sys.stderr)):
             stream.flush()
-    elif private and path.is_file():
-        path.chmod(FILE_MODE)
+    elif path.is_file():
+        if private:
+            path.chmod(FILE_MODE)
+        _overwrite(content, path)
+        return
     with open(path if descriptor is None else os.dup(descriptor), "wb") as file:
         shutil.copyfileobj(content, file)
         file.flush()
         if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
             sync_file(file.fileno())
+
+
+def _overwrite(content: BinaryIO, path: Path) -> None:
+    """Grow the file before any old byte changes, so that a full disk leaves it as it was."""
+    old_size = path.stat().st_size
+    try:
+        _copy_from(old_size, content, path)
+    except BaseException:
+        os.truncate(path, old_size)
+        raise
+    _copy_from(0, content, path)
+
+
+def _copy_from(offset: int, content: BinaryIO, path: Path) -> None:
+    with open(open_file(path, os.O_WRONLY), "wb") as file:
+        file.seek(content.seek(offset))
+        shutil.copyfileobj(content, file)
+        file.truncate()
+        sync_file(file.fileno())
 
 
 def _make_directory(path: Path, private: bool) -> None:

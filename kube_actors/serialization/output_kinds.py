@@ -17,17 +17,19 @@ JUNIT = FileKind(
     rb'<\?xml version="1.0" encoding="utf-8"\?>\s+'
     rb'<testsuite name="[^"]*" tests="\d+" failures="\d+" errors="\d+" skipped="\d+"( /)?>',
 )
-PERFETTO = FileKind("a Perfetto trace of kube-actors", rb'\{"traceEvents":\[(\]|\{"ph":"M")')
+PERFETTO = FileKind(
+    "a Perfetto trace of kube-actors",
+    rb'\{"traceEvents":\[\{"ph":"M","name":"process_name","pid":1,"tid":0,'
+    rb'"args":\{"name":"([^"\\]|\\.)*seed [^" ]+"\}\}',
+)
 SCHEDULE = FileKind(
     "a fault schedule that kube-actors wrote",
     rb'\{"format": \d+, "faults": \[\r?\n|\{"schedule": 1\}|\{"at_s": [^\n]*"verb": ',
 )
 CAMPAIGN = FileKind("a campaign's summary", rb'\{\s+"digest": "\w*",\s+"runs": ')
 REQUESTS = FileKind("a list of requests", rb'\{(?=[^\n]*"at_?[sS]":)(?=[^\n]*"verb":)')
-REMEDIES = FileKind(
-    "a list of remedies",
-    rb"apiVersion: \S+\s+kind: \w+\s+metadata:\s+name: \S+\s+namespace: \S+\s+spec:",
-)
+REMEDIES_HEADING = "# Written by kube-actors chaos run, and replaced by the next one.\n"
+REMEDIES = FileKind("a list of remedies", rb"# Written by kube-actors chaos run")
 LAB_TRACE = FileKind("a trace of the lab", rb'\{\s*"version": \d+,\s*"protocol": ')
 RESULTS_CSV = FileKind("an experiment's results as CSV", rb"([^\n]*,)?seeds,violations\b")
 RESULTS_JSON = FileKind(

@@ -5,6 +5,7 @@ import signal
 import anyio
 import pytest
 
+from kube_actors.cli.interrupts import termination_signals
 from kube_actors.cli.signals import until_signal, wait_for_signal
 
 
@@ -22,3 +23,13 @@ async def test_only_the_second_signal_cancels() -> None:
         tasks.start_soon(interrupt)
         await anyio.sleep_forever()
     assert steps == ["stopping"]
+
+
+def test_a_hangup_stops_a_command_except_under_nohup():
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    try:
+        assert signal.SIGHUP in termination_signals()
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        assert signal.SIGHUP not in termination_signals()
+    finally:
+        signal.signal(signal.SIGHUP, before)

@@ -1,5 +1,6 @@
 """Scratch directories: gone with their process, or swept by the next one."""
 
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -8,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from kube_actors.cluster import sweep_scratch
-from kube_actors.cluster.directory import cluster_directory
+from kube_actors.cluster.directory import DataDirectoryError, cluster_directory
 
 KILLED = """
 import os, tempfile
@@ -47,3 +48,19 @@ def test_what_somebody_kept_is_never_swept_whatever_its_name(
         (kept / "store").mkdir()
     sweep_scratch()
     assert (kept / "store").exists()
+
+
+def test_a_copy_of_a_scratch_directory_is_not_swept(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    with cluster_directory(None) as scratch:
+        copy = shutil.copytree(scratch, tmp_path / "kube-actors-demo")
+    sweep_scratch()
+    assert copy.exists()
+
+
+@pytest.mark.parametrize("names", ["network", "ip-version", "lock masters shutdown"])
+def test_a_first_start_refuses_foreign_files_with_our_names(names, tmp_path):
+    for name in names.split():
+        (tmp_path / name).write_text("mine")
+    with pytest.raises(DataDirectoryError, match="would delete"), cluster_directory(tmp_path):
+        pass

@@ -9,6 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from kube_actors.cli import operators as commands
+from kube_actors.cli.operators import configuration
 from kube_actors.operators import read_deployment
 from kube_actors.operators.deployment import render
 from kube_actors.operators.deployment.volumes import writable_mounts
@@ -194,3 +195,18 @@ def test_an_old_crd_beside_the_workload_is_converted():
     repository({"op.py": HANDLERS, "crds/widget.yaml": "", "deploy/crd.yaml": json.dumps(old)})
     options = "\n".join(discovered_options())
     assert ("deploy/crd.yaml" in options, 'k8s.io/v1"' in options) == (False, True)
+
+
+def test_a_config_that_is_saved_meanwhile_is_kept(monkeypatch):
+    path = configuration.DEFAULT_FILE
+    monkeypatch.setattr(configuration, "_file_text", lambda _: str(path.write_text("mine")))
+    code, _ = run("--python", "a.py", "--save-config", "--dry-run")
+    assert (code, path.read_text()) == (2, "mine")
+
+
+def test_an_edited_input_is_kept():
+    value = f"{{apiVersion: v1, kind: Secret, metadata: {{name: a}}, type: {'a' * 300}}}"
+    path = Path(configuration._as_file("setup", value))
+    assert configuration._as_file("setup", value) == path.as_posix()
+    path.write_text("mine")
+    assert (configuration._as_file("setup", value), path.read_text()) == (value, "mine")

@@ -17,6 +17,7 @@ from kube_actors.operators.discovery.go import _build_without_module
 from kube_actors.operators.discovery.python import guess_programs
 from kube_actors.operators.discovery.repairs import missing_dependency
 from kube_actors.operators.scenario_recorder.credentials import confine_to
+from kube_actors.serialization import ANY_FILE, write_output
 from tests.operators.test_discovery import HANDLERS, repository, run
 
 CLIENT = "import kubernetes\n"
@@ -161,3 +162,22 @@ def test_a_recorded_client_finds_only_the_test_cluster(has_namespaces, home, mon
     assert output.split() == ["test"] * len(paths)
     assert {path.read_text() for path in real} == {"clusters: real\n"}
     assert (str(real[1]) in capsys.readouterr().err) != has_namespaces
+
+
+@pytest.mark.system
+def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home):
+    real = [home / ".kube/config", home / "dotfiles/prod"]
+    for path in real:
+        write_output(path, "clusters: real", ANY_FILE)
+    (home / ".kube/linked").symlink_to("../dotfiles")
+    (home / ".kube/loop").symlink_to(".")
+    (home / ".kube/kuberc").write_text("kept")
+    prefix, env = confine_to(write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE))
+    command = [*prefix, "sh", "-c", "echo; read _; cd ~/.kube; cat config linked/prod kuberc"]
+    with subprocess.Popen(
+        command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as client:
+        client.stdout.readline()
+        for path in real:
+            write_output(path, "clusters: new", ANY_FILE)
+        assert client.communicate()[0] == b"test test kept"

@@ -1,5 +1,6 @@
 """The writer's streaming and directory forms. ``tests/test_outputs.py`` has its callers."""
 
+import errno
 import os
 from pathlib import Path
 
@@ -12,6 +13,8 @@ from kube_actors.serialization import (
     check_output,
     open_output,
     output_directory,
+    output_files,
+    output_kinds,
     write_output,
 )
 
@@ -103,3 +106,29 @@ def test_a_directory_is_whole_or_absent(tmp_path, monkeypatch, before):
         fill("c")
     assert sorted(os.listdir(path)) == ["a", "b"]
     assert path.is_symlink() == (before == "link")
+
+
+def test_a_file_written_in_place_survives_a_full_disk(tmp_path, monkeypatch):
+    def sync(descriptor):
+        if os.fstat(descriptor).st_size > len("old"):
+            raise OSError(errno.ENOSPC, "full")
+
+    path = write_output(tmp_path / "file", "old", ANY_FILE)
+    monkeypatch.setattr(output_files, "mount_points", lambda: [str(path)])
+    monkeypatch.setattr(output_files, "sync_file", sync)
+    with pytest.raises(OutputError, match="full"):
+        write_output(path, "longer", ANY_FILE)
+    assert path.read_text() == "old"
+    assert write_output(path, "a", ANY_FILE).read_text() == "a"
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [
+        ("PERFETTO", '{"traceEvents":[{"ph":"M","pid":1,"name":"process_name"}]}'),
+        ("REMEDIES", "apiVersion: v1\nkind: Pod\nmetadata:\n name: a\n namespace: b\nspec: {}"),
+    ],
+)
+def test_a_foreign_file_in_a_standard_format_is_not_ours(kind, text, tmp_path):
+    with pytest.raises(FileExistsError):
+        check_output(write_output(tmp_path / "file", text, ANY_FILE), getattr(output_kinds, kind))

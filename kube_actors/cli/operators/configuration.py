@@ -5,6 +5,7 @@ They are put before the user's own on the command line, so a replay command need
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -29,6 +30,7 @@ Setting = tuple[str, str | bool]
 
 _INPUTS, _INLINE_MAX = Path(".kube-actors-inputs"), 300
 _MANIFESTS = ("setup", "example", "step")
+_SAVED = f"{__name__}.saved"
 _ARGUMENTS = "arguments"
 _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins", "record")
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
@@ -78,6 +80,9 @@ class ConfiguredCommand(click.Command):
             path = DEFAULT_FILE if DEFAULT_FILE.exists() else None
         if "save-config" in given and DEFAULT_FILE.exists() and path != DEFAULT_FILE:
             ctx.fail(f"--save-config would replace {DEFAULT_FILE}: remove it first")
+        if path == DEFAULT_FILE and DEFAULT_FILE.is_file():
+            with suppress(OSError):  # Reading the options reports it.
+                ctx.meta[_SAVED] = DEFAULT_FILE.read_bytes()
         if path:
             echo(f"options from {path}", err=True)
             ctx = self._with(ctx, _read_file(ctx, path))
@@ -226,13 +231,17 @@ def _as_file(option: str, value: str) -> str:
 
     from kube_actors.api.manifest import dump_yaml
     from kube_actors.operators.deployment import render
-    from kube_actors.serialization import ANY_FILE, write_output
+    from kube_actors.serialization import FileKind, write_output
 
     if len(value) <= _INLINE_MAX or not value.startswith("{"):
         return value
     path = _INPUTS / f"{option}-{sha256(value.encode()).hexdigest()[:8]}.yaml"
+    content = "---\n".join(map(dump_yaml, render(value))).encode()
     try:
-        write_output(path, "---\n".join(map(dump_yaml, render(value))), ANY_FILE)
+        write_output(path, content, FileKind.unchanged(content))
+    except FileExistsError:
+        echo(f"note: {path} was edited and is not used; to use it, add --{option} {path}", err=True)
+        return value
     except OSError:
         return value
     return path.as_posix()
@@ -345,11 +354,13 @@ def _file_text(ctx: click.Context) -> str:
 
 
 def _save(ctx: click.Context, text: str) -> None:
-    from kube_actors.serialization import ANY_FILE, write_output
+    from kube_actors.serialization import FileKind, write_output
 
     try:
-        # A file that exists was read, and its options are in the text.
-        write_output(DEFAULT_FILE, text, ANY_FILE)
+        write_output(DEFAULT_FILE, text, FileKind.unchanged(ctx.meta.get(_SAVED, b"")))
+        ctx.meta[_SAVED] = text.encode()
+    except FileExistsError:
+        ctx.fail(f"--save-config: {DEFAULT_FILE} has changed meanwhile and is kept: run this again")
     except OSError as error:
         ctx.fail(f"--save-config: {DEFAULT_FILE} cannot be written: {error.strerror}")
     echo(f"saved to {DEFAULT_FILE}", err=True)

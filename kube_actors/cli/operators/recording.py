@@ -13,6 +13,7 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
+from kube_actors.cli.interrupts import sigterm_as_interrupt
 from kube_actors.cli.operators.configuration import ConfiguredCommand
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.runner import make_runner
@@ -56,7 +57,8 @@ def record_option(command: Callable[..., None]) -> Callable[..., None]:
             return command(**options)
         ctx = click.get_current_context()
         if __name__ not in ctx.meta:  # Discovery may start the command again, as a process.
-            ctx.meta[__name__] = _record(record, dict(options))
+            with sigterm_as_interrupt(lambda: None):
+                ctx.meta[__name__] = _record(record, dict(options))
             options["build"] = None
         added: dict[str, Any] = {"steps": (*options["steps"], str(ctx.meta[__name__]))}
         if all(options[name] in (None, ()) for name in _RUN_OPTIONS):

@@ -37,11 +37,11 @@ def suggest_stand_ins(fault_free: "Record") -> None:
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:
     """Write the test's stand-ins and a skeleton of the missing ones. Raises ValueError, OSError."""
     from kube_actors.operators import draft_stand_ins
-    from kube_actors.serialization import ANY_FILE, EMPTY_FILE, check_output, write_output
+    from kube_actors.serialization import EMPTY_FILE, FileKind, check_output, write_output
 
     given = test.arguments.get("stand_ins")
     is_extended = given and path.exists() and path.samefile(given)
-    replaces = ANY_FILE if is_extended else EMPTY_FILE
+    replaces = FileKind.unchanged(path.read_bytes()) if is_extended else EMPTY_FILE
     try:
         check_output(path, replaces)
     except FileExistsError:

@@ -8,6 +8,7 @@ from kube_actors.cluster.kind_replacement.environment import (
     KUBECONFIG_VARIABLE,
     OWN_KUBECONFIG,
     client_environment,
+    kube_directories,
     temporary_kubeconfig,
     user_kubeconfigs,
 )
@@ -23,6 +24,7 @@ from kube_actors.cluster.kind_replacement.start import (
 )
 
 __all__ = [
+    "kube_directories",
     "user_kubeconfigs",
     "KUBECONFIG_VARIABLE",
     "OWN_KUBECONFIG",

@@ -29,20 +29,31 @@ _OF_DISTRIBUTIONS: Final = (
 )
 
 
-def user_kubeconfigs() -> list[str]:
-    """Return the real paths of the kubeconfigs that a client may find unasked. Not for Windows."""
+def kube_directories() -> list[str]:
+    """Return the real paths of the user's ``.kube`` directories. Not for Windows."""
     import pwd
 
     homes = {os.path.expanduser("~")}
     with suppress(KeyError):  # Java asks the user database, and not $HOME.
         homes.add(pwd.getpwuid(os.getuid()).pw_dir)
+    return sorted(filter(os.path.isdir, {os.path.realpath(f"{home}/.kube") for home in homes}))
+
+
+def user_kubeconfigs() -> list[str]:
+    """Return the real paths of the kubeconfigs that a client may find unasked. Not for Windows."""
     paths = list(_OF_DISTRIBUTIONS)
     for name in filter(KUBECONFIG_VARIABLE.fullmatch, os.environ):
         paths += map(os.path.expanduser, os.environ[name].split(os.pathsep))
-    for home in homes:
-        paths.append(f"{home}/.kube/config")
+    seen = set[str]()
+    for directory in kube_directories():
+        paths.append(f"{directory}/config")
         # A shell's start-up file may set $KUBECONFIG to any of these.
-        for folder, folders, names in os.walk(f"{home}/.kube"):
+        for folder, folders, names in os.walk(directory, followlinks=True):
+            real = os.path.realpath(folder)
+            if real in seen or Path(real) in Path(directory).parents:
+                folders.clear()
+                continue
+            seen.add(real)
             folders[:] = [name for name in folders if not name.endswith("cache")]
             paths += filter(_has_clusters, (f"{folder}/{name}" for name in names))
     return sorted({os.path.realpath(path) for path in paths if os.path.isfile(path)})

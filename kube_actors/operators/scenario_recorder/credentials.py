@@ -1,12 +1,16 @@
 """Keeps a recorded client from the user's own clusters, even if it ignores ``$KUBECONFIG``."""
 
 import os
+import shutil
 import sys
+from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from kube_actors.cluster.kind_replacement import (
     KUBECONFIG_VARIABLE,
     client_environment,
+    kube_directories,
     user_kubeconfigs,
 )
 from kube_actors.node.runtimes import process
@@ -26,16 +30,46 @@ def confine_to(kubeconfig: Path) -> tuple[list[str], dict[str, str]]:
     covers = dict.fromkeys(user_kubeconfigs(), str(kubeconfig))
     if os.path.isfile(_POD_TOKEN):
         covers[_POD_TOKEN] = os.devnull
-    if not covers:
+    mirrors = {}
+    # A file's cover falls off when another program renames a new file over it.
+    for number, directory in enumerate(map(Path, kube_directories())):
+        if not any(path.is_relative_to(directory) for path in (kubeconfig.resolve(), Path.cwd())):
+            mirror = kubeconfig.with_name(f"kube-{number}")
+            _mirror([directory], mirror, covers)
+            mirrors[str(directory)] = str(mirror)
+    if not (covers or mirrors):
         return [], env
-    prefix = process.covering_prefix(covers)
+    prefix = process.covering_prefix(covers | mirrors)
     if not (obstacle := process.prefix_obstacle(prefix)):
         return prefix, env
+    if not covers:
+        return [], env
     sys.stderr.write(
         f"warning: there is no mount namespace here ({obstacle}): the client gets another $HOME, "
         f"but can open these by their full paths: {', '.join(covers)}\n"
     )
     return [], env | {"HOME": str(_make_home(kubeconfig))}
+
+
+def _mirror(trail: list[Path], target: Path, covers: Mapping[str, str]) -> None:
+    """Copy the last directory of ``trail``, with covers for kubeconfigs, and without caches.
+
+    ``trail`` has the real paths from ``.kube`` down. Other files outside it are linked, not copied.
+    """
+    target.mkdir()
+    for entry in trail[-1].glob("*"):
+        real, copy = Path(os.path.realpath(entry)), target / entry.name
+        is_inside = real == entry and real.is_relative_to(trail[0])
+        is_loop = any(path.is_relative_to(real) for path in trail)
+        with suppress(OSError):  # The client could not read it either.
+            if str(real) in covers:
+                copy.symlink_to(covers[str(real)])
+            elif is_loop or not (is_inside or any(real in Path(path).parents for path in covers)):
+                copy.symlink_to(real)
+            elif real.is_file():
+                shutil.copy(real, copy)
+            elif real.is_dir() and not entry.name.endswith("cache"):
+                _mirror([*trail, real], copy, covers)
 
 
 def _make_home(kubeconfig: Path) -> Path:
