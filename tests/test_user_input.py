@@ -34,6 +34,8 @@ NEAR_USERS = re.compile(
 NOT_USERS_TEXT = {
     "apiserver.protobuf.types": "package data",
     "cli.examples": "package data, and the copies that it compares with them",
+    "cli.operators.configuration": "bytes, to notice a change before it saves the file",
+    "cli.operators.stand_ins": "bytes, to notice a change before it saves the file",
     "cli.sim.reports": "the page that it has just written",
     "cli.snapshot": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
