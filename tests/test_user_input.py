@@ -36,6 +36,7 @@ NOT_USERS_TEXT = {
     "cli.examples": "package data, and the copies that it compares with them",
     "cli.operators.configuration": "bytes, to notice a change before it saves the file",
     "cli.operators.stand_ins": "bytes, to notice a change before it saves the file",
+    "operators.scenario_recorder.credentials": "files that it copies",
     "cli.sim.reports": "the page that it has just written",
     "cli.snapshot": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",

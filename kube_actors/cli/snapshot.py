@@ -61,7 +61,7 @@ def _salvage(data_dir: Path) -> Iterable[bytes]:
 
 
 def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
-    """Refuse to replace a backup by a doubtful one, and keep a copy of one that is newer."""
+    """Refuse to replace a backup by a doubtful one, and keep a copy of one that has other data."""
     from kube_actors.serialization import ANY_FILE, write_output
     from kube_actors.store import CorruptLog, NewerFormat, decode_saved
 
@@ -72,18 +72,19 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
         raise
     except CorruptLog:
         return
-    if new.may_be_behind and not new.includes(old):
+    if new.includes(old):
+        return
+    if new.may_be_behind:
         raise click.ClickException(
             f"{file} (revision {old.revision}) was not replaced, because the new snapshot "
             f"(revision {new.revision}) {_BEHIND}; save it under another name"
         )
-    if old.revision > new.revision:
-        copy = file.with_name(f"{file.name}.{old.sha256[:12]}")
-        write_output(copy, data, ANY_FILE, private=True)
-        echo(
-            f"warning: {file} had the later revision {old.revision}, and is kept as {copy}",
-            err=True,
-        )
+    copy = file.with_name(f"{file.name}.{old.sha256[:12]}")
+    write_output(copy, data, ANY_FILE, private=True)
+    echo(
+        f"warning: the old {file} may be newer or another cluster's, and is kept as {copy}",
+        err=True,
+    )
 
 
 def _warn_if_behind(file: Path, saved: "SavedSnapshot") -> None:

@@ -92,7 +92,12 @@ def _cluster_name(cluster: Config, old: Config, is_stopped: Callable[[str], bool
         if name in contexts and contexts[name].get("cluster") != name:
             return False
         server, authority = (clusters[name].get(key) or "" for key in ("server", _AUTHORITY))
-        is_ours = authority == cluster.get(_AUTHORITY, "") or _is_own_authority(authority)
+        # A context of the user's must not come to mean another cluster.
+        is_shared = any(
+            key != name and each.get("cluster") == name for key, each in contexts.items()
+        )
+        is_same = authority == cluster.get(_AUTHORITY, "")
+        is_ours = is_same or (not is_shared and _is_own_authority(authority))
         return is_ours and (server == cluster.get("server") or is_stopped(server))
 
     present = (name for name in clusters if name.startswith(_NAME) and clusters[name] == cluster)

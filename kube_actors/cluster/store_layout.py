@@ -32,4 +32,4 @@ def check_store_layout(data_dir: Path | None, *, one_member: bool = False) -> No
             "its snapshot without --one"
         )
     if (data_dir / "masters").exists() and not any(store.iterdir()):
-        logger.warning("%s was used before, but its store's files are gone", data_dir)
+        logger.error("%s was used before, but its store's files are gone", data_dir)

@@ -73,7 +73,7 @@ def test_a_damaged_log_is_named_and_left_out(stopped):
     done = snapshot("save", "f", "--data-dir", "data")
     assert "cannot read data/store/2" in done.stderr
     assert "read the log in data/store/3" in done.stderr
-    assert "holds no member's log" in snapshot("save", "g", "--data-dir", log.parent).stderr
+    assert "holds no readable log" in snapshot("save", "g", "--data-dir", log.parent).stderr
     assert not Path("g").exists()
 
 
@@ -91,12 +91,21 @@ def test_a_doubtful_snapshot_replaces_only_a_backup_that_it_includes(
     assert list(Path().iterdir()) == [Path("f")]
 
 
-def test_a_newer_backup_is_kept_beside_the_snapshot_that_replaces_it(stopped, monkeypatch):
-    monkeypatch.setattr("kube_actors.cli.remote.download", lambda *_: [stopped.foreign])
-    Path("f").write_bytes(stopped.late)
-    kept = f"f.{decode_saved(stopped.late).sha256[:12]}"
+@pytest.mark.parametrize(("old", "new"), [("late", "early"), ("foreign", "late")])
+def test_a_backup_with_other_data_is_kept_beside_its_replacement(stopped, old, new, monkeypatch):
+    old, new = getattr(stopped, old), getattr(stopped, new)
+    monkeypatch.setattr("kube_actors.cli.remote.download", lambda *_: [new])
+    Path("f").write_bytes(old)
+    kept = f"f.{decode_saved(old).sha256[:12]}"
     assert f"is kept as {kept}" in snapshot("save", "f").stderr
-    assert (Path("f").read_bytes(), Path(kept).read_bytes()) == (stopped.foreign, stopped.late)
+    assert (Path("f").read_bytes(), Path(kept).read_bytes()) == (new, old)
+
+
+@pytest.mark.parametrize("damage", [Path.unlink, lambda log: log.write_bytes(b"damaged")])
+def test_a_members_own_snapshot_is_saved_if_its_log_is_lost(stopped, damage):
+    damage(*Path(shutil.copytree(stopped.data / "store/1", "member")).glob("*.seg"))
+    assert "read only the last snapshot" in snapshot("save", "f", "--data-dir", "member").stderr
+    assert decode_saved(Path("f").read_bytes()).includes(decode_saved(stopped.early))
 
 
 @pytest.mark.parametrize("existing", ["other", "new", "new/volumes"])

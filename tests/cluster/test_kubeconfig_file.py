@@ -151,3 +151,13 @@ def test_run_passes_on_a_file_of_its_own_which_a_second_run_does_not_switch(tmp_
     second = shlex.join([sys.executable, "-m", "kube_actors", *run, inner])
     done = kube_actors(*run, f'test "$KUBECONFIG" -ef config && {second}', cwd=tmp_path)
     assert done.returncode == 0, done.stderr
+
+
+def test_a_renamed_context_keeps_its_stopped_cluster(path):
+    write_kubeconfig(path, ours("first"))
+    config = read(path)
+    config["contexts"][0]["name"] = "mine"
+    path.write_text(yaml.safe_dump(config))
+    write_kubeconfig(path, ours("second"))
+    assert config["clusters"][0] in read(path)["clusters"]
+    assert tokens(path) == {"mine": "first", "kube-actors-2": "second", "work": "theirs"}

@@ -16,7 +16,7 @@ from kube_actors.operators.discovery import Repository, builds
 from kube_actors.operators.discovery.go import _build_without_module
 from kube_actors.operators.discovery.python import guess_programs
 from kube_actors.operators.discovery.repairs import missing_dependency
-from kube_actors.operators.scenario_recorder.credentials import confine_to
+from kube_actors.operators.scenario_recorder.credentials import confine_to, keep_client_files
 from kube_actors.serialization import ANY_FILE, write_output
 from tests.operators.test_discovery import HANDLERS, repository, run
 
@@ -181,3 +181,17 @@ def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home):
         for path in real:
             write_output(path, "clusters: new", ANY_FILE)
         assert client.communicate()[0] == b"test test kept"
+
+
+@pytest.mark.system
+def test_files_that_a_recorded_client_moves_to_the_kube_directory_are_kept(home):
+    before = {"config": "clusters: real", "kuberc": "kept"}
+    for name, text in before.items():
+        write_output(home / ".kube" / name, text, ANY_FILE)
+    kubeconfig = write_output(Path.cwd() / "run/kubeconfig", "test", ANY_FILE)
+    prefix, env = confine_to(kubeconfig)
+    client = "printf a > key; printf b > config; mv key config ~/.kube/"
+    subprocess.run([*prefix, "sh", "-c", client], env=env, check=True)
+    keep_client_files(kubeconfig)
+    after = {path.name: path.read_text() for path in (home / ".kube").iterdir()}
+    assert after == before | {"key": "a", "config.2": "b"}

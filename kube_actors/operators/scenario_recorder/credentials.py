@@ -5,6 +5,7 @@ import shutil
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 
 from kube_actors.cluster.kind_replacement import (
@@ -14,6 +15,7 @@ from kube_actors.cluster.kind_replacement import (
     user_kubeconfigs,
 )
 from kube_actors.node.runtimes import process
+from kube_actors.serialization import EMPTY_FILE, printable, write_output
 
 _POD_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
@@ -49,6 +51,36 @@ def confine_to(kubeconfig: Path) -> tuple[list[str], dict[str, str]]:
         f"but can open these by their full paths: {', '.join(covers)}\n"
     )
     return [], env | {"HOME": str(_make_home(kubeconfig))}
+
+
+def keep_client_files(kubeconfig: Path) -> None:
+    """Save the files that a client has put into its copy of ``~/.kube`` or of the home directory.
+
+    They may have been moved there. None replaces a file: a taken name gets a number.
+    """
+    originals = {f"kube-{number}": Path(path) for number, path in enumerate(kube_directories())}
+    for name, original in (originals | {"home": Path.home()}).items():
+        copy = kubeconfig.with_name(name)
+        for folder, folders, names in os.walk(copy):
+            folders[:] = [each for each in folders if not each.endswith("cache")]
+            for source in (Path(folder, each) for each in names):
+                if source.is_file() and not source.is_symlink():
+                    _keep(source, original / source.relative_to(copy))
+
+
+def _keep(source: Path, wanted: Path) -> None:
+    try:
+        content = source.read_bytes()
+        for number in count(1):
+            path = wanted if number == 1 else wanted.with_name(f"{wanted.name}.{number}")
+            if path.is_file() and path.read_bytes() == content:
+                return
+            if not os.path.lexists(path):
+                write_output(path, content, EMPTY_FILE, private=True)
+                sys.stderr.write(f"note: the client's file is kept as {printable(str(path))}\n")
+                return
+    except OSError as error:
+        sys.stderr.write(f"warning: a file of the client is not kept: {printable(str(error))}\n")
 
 
 def _mirror(trail: list[Path], target: Path, covers: Mapping[str, str]) -> None:

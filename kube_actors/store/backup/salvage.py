@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from kube_actors.raft import ConfigState, EntryType, SnapshotMetadata
+from kube_actors.raft import ConfigState, EntryType, HardState, SnapshotMetadata
 from kube_actors.store.backup.directories import NotAMember, setting_of
 from kube_actors.store.backup.snapshot_file import encode_saved
 from kube_actors.store.disk import (
@@ -20,6 +20,7 @@ from kube_actors.store.disk import (
     StateSnapshot,
     lock_directory,
     read_directory,
+    read_newest_snapshot,
     unlock_directory,
 )
 from kube_actors.store.messages import Command, MemberStarted, decode_batch
@@ -36,7 +37,8 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
     Raises:
         DiskError: A member is running, or none has a readable log.
     """
-    patterns = ("log-*.seg", "store/log-*.seg", "[0-9]/log-*.seg", "store/[0-9]/log-*.seg")
+    places, names = ("", "store/", "[0-9]/", "store/[0-9]/"), ("log-*.seg", "snapshot-*.snap")
+    patterns = [place + name for place in places for name in names]
     members = sorted({log.parent for pattern in patterns for log in directory.glob(pattern)})
     logs: dict[Path, Recovered] = {}
     notes: list[str] = []
@@ -49,10 +51,14 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
             raise
         except (CorruptLog, OSError) as error:
             notes.append(f"cannot read {member}: {error}")
+            with suppress(CorruptLog, OSError):
+                logs[member] = Recovered(0, HardState(), read_newest_snapshot(member, None), ())
     best = max(logs, key=lambda member: _last_entry(logs[member]), default=None)
     if best is None or _last_entry(logs[best]) == (0, 0):
         remedy = "give a --data-dir of `up` or `master`, or a damaged-N directory of a rebuild"
-        raise NotAMember("; ".join((f"{directory} holds no member's log: {remedy}", *notes)))
+        if notes:
+            remedy = "use another member's directory, or restore an earlier backup"
+        raise NotAMember("; ".join((f"{directory} holds no readable log: {remedy}", *notes)))
     own = _lineage(best, logs[best])
     for member, log in logs.items():
         other = own if member == best else _lineage(member, log)
@@ -62,7 +68,8 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
                 "member to save; the second has the later log"
             )
     snapshot = _replayed(logs[best])
-    return encode_saved(snapshot, may_be_behind=True), [*notes, f"read the log in {best}"]
+    source = "the log" if logs[best].boots else "only the last snapshot"
+    return encode_saved(snapshot, may_be_behind=True), [*notes, f"read {source} in {best}"]
 
 
 def _read_locked(member: Path) -> Recovered:

@@ -42,12 +42,14 @@ if TYPE_CHECKING:
     from kube_actors.store.disk.formats import unreadable
     from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
     from kube_actors.store.disk.preflight import reject_newer_files
+    from kube_actors.store.disk.snapshot_files import read_newest_snapshot
     from kube_actors.store.disk.wal import lock_directory, unlock_directory
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
     "read_directory",
+    "read_newest_snapshot",
     "BadFrame",
     "CorruptLog",
     "Disk",

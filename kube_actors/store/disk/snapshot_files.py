@@ -57,7 +57,7 @@ def write_snapshot(
     return offset
 
 
-def read_newest_snapshot(directory: Path, log_id: int) -> StateSnapshot | None:
+def read_newest_snapshot(directory: Path, log_id: int | None) -> StateSnapshot | None:
     """Read the newest snapshot, None if there is none. Raises CorruptLog."""
     indexes = _snapshot_indexes(directory)
     if not indexes:
