@@ -170,10 +170,14 @@ OWN_FILES = (
 )
 """The writer, and the packages that write only to the kernel and to directories of their own."""
 RAW_WRITERS = {
+    # It deletes only its own entries, and renames a client's to free names.
     "operators/scenario_recorder/credentials.py": {
         "copy",
+        "rename",
+        "rmdir",
         "symlink_to",
-    },  # in a temporary directory
+        "unlink",
+    },
     # Temporary directories and the cache.
     "apiserver/auth/pki.py": {"write_private"},
     "campaign/runner/fork_server.py": {"rmtree"},
@@ -197,7 +201,7 @@ RAW_WRITERS = {
     "cluster/processes/pki_directory.py": {"unlink"},
     "etcd/private_socket.py": {"unlink"},
     "operators/scenario_recorder/scenario.py": {"touch", "unlink"},
-    # Logs, which are appended to.
+    # Logs, which are appended to once the writer has checked or emptied them.
     "apiserver/audit/log_file.py": {"O_CREAT", "private_opener", "rename", "unlink"},
     "lab/maelstrom/process.py": {"open"},
     # A pod chooses the names, so no link is followed.

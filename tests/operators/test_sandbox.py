@@ -1,11 +1,13 @@
 """What discovery may run, and what a guessed program or a recorded client can reach."""
 
+import errno
 import json
 import os
 import shlex
 import socket
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -16,7 +18,7 @@ from kube_actors.operators.discovery import Repository, builds
 from kube_actors.operators.discovery.go import _build_without_module
 from kube_actors.operators.discovery.python import guess_programs
 from kube_actors.operators.discovery.repairs import missing_dependency
-from kube_actors.operators.scenario_recorder.credentials import confine_to, keep_client_files
+from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.serialization import ANY_FILE, write_output
 from tests.operators.test_discovery import HANDLERS, repository, run
 
@@ -156,7 +158,7 @@ def test_a_recorded_client_finds_only_the_test_cluster(has_namespaces, home, mon
     else:
         monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
     Path("kubeconfig").write_text("test\n")
-    prefix, env = confine_to(Path("kubeconfig").absolute())
+    prefix, env = confine_to(Path("kubeconfig").absolute(), ExitStack())
     client = f"cat {' '.join(paths)}; echo > ~/.kube/config"
     output = subprocess.check_output([*prefix, "sh", "-c", client], env=env, text=True)
     assert output.split() == ["test"] * len(paths)
@@ -172,7 +174,9 @@ def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home):
     (home / ".kube/linked").symlink_to("../dotfiles")
     (home / ".kube/loop").symlink_to(".")
     (home / ".kube/kuberc").write_text("kept")
-    prefix, env = confine_to(write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE))
+    prefix, env = confine_to(
+        write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE), ExitStack()
+    )
     command = [*prefix, "sh", "-c", "echo; read _; cd ~/.kube; cat config linked/prod kuberc"]
     with subprocess.Popen(
         command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -183,15 +187,77 @@ def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home):
         assert client.communicate()[0] == b"test test kept"
 
 
-@pytest.mark.system
-def test_files_that_a_recorded_client_moves_to_the_kube_directory_are_kept(home):
-    before = {"config": "clusters: real", "kuberc": "kept"}
-    for name, text in before.items():
+BEFORE = {"config": "clusters: real", "kuberc": "kept", "keys/old": "old"}
+
+
+@pytest.fixture(params=[False, pytest.param(True, marks=pytest.mark.system)], ids=["home", "mount"])
+def record(request, home, monkeypatch):
+    """Return a function that runs a confined script, and returns what ends its recording."""
+    if not request.param:
+        monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
+    for name, text in BEFORE.items():
         write_output(home / ".kube" / name, text, ANY_FILE)
-    kubeconfig = write_output(Path.cwd() / "run/kubeconfig", "test", ANY_FILE)
-    prefix, env = confine_to(kubeconfig)
-    client = "printf a > key; printf b > config; mv key config ~/.kube/"
-    subprocess.run([*prefix, "sh", "-c", client], env=env, check=True)
-    keep_client_files(kubeconfig)
-    after = {path.name: path.read_text() for path in (home / ".kube").iterdir()}
-    assert after == before | {"key": "a", "config.2": "b"}
+
+    def record(script):
+        stack = ExitStack()
+        kubeconfig = write_output(Path.cwd() / "run/kubeconfig", "test", ANY_FILE)
+        prefix, env = confine_to(kubeconfig, stack)
+        subprocess.run([*prefix, "sh", "-ec", script], env=env, check=True)
+        return stack
+
+    return record
+
+
+def texts(directory):
+    files = filter(Path.is_file, directory.rglob("*"))
+    return {str(path.relative_to(directory)): path.read_text() for path in files}
+
+
+@pytest.mark.parametrize(
+    ("script", "added"),
+    [
+        ("printf a > key; printf b > config; mv key config ~/.kube", {"key": "a", "config.2": "b"}),
+        ("mkdir -p a/cache; printf a > a/cache/key; mv a ~/.kube", {"a/cache/key": "a"}),
+        ("mkdir -p ~/.kube/keys; printf a > ~/.kube/keys/new", {"keys/new": "a"}),
+        ("printf ' edited' >> ~/.kube/config", {"config.2": "test edited"}),
+        ("printf kept > kuberc; mv kuberc ~/.kube; rm ~/.kube/config", {}),
+    ],
+)
+def test_what_a_recorded_client_puts_in_the_kube_directory_is_kept(script, added, record, home):
+    record(script).close()
+    assert texts(home / ".kube") == BEFORE | added
+    assert not list(home.rglob("kube-actors-client-*"))
+
+
+def test_a_recorded_clients_links_and_modes_are_kept(record, home):
+    record("touch login; chmod 750 login; ln -s absent link; mv login link ~/.kube").close()
+    assert (home / ".kube/login").stat().st_mode & 0o777 == 0o750
+    assert os.readlink(home / ".kube/link") == "absent"
+
+
+def test_changes_from_another_terminal_during_a_recording_stand(record, home):
+    with record("true"):
+        (home / ".kube/keys/old").unlink()
+        (home / ".kube/keys").rmdir()
+        (home / ".kube/kuberc").write_text("new")
+    assert texts(home / ".kube") == {"config": "clusters: real", "kuberc": "new"}
+    assert not (home / ".kube/keys").exists()
+
+
+def test_a_clients_file_that_cannot_be_moved_stays_and_is_named(record, home, monkeypatch, capsys):
+    def rename(*_):
+        raise OSError(errno.ENOSPC, "No space left")
+
+    with record("printf a > ~/.kube/key"):
+        monkeypatch.setattr(Path, "rename", rename)
+    (left,) = home.rglob("kube-actors-client-*")
+    assert list(texts(left).values()) == ["a"]
+    assert f"stay in {left}" in capsys.readouterr().err
+    record("true").close()
+    assert f"{left} has the files of another recording" in capsys.readouterr().err
+    assert list(texts(left).values()) == ["a"]
+
+
+def test_a_change_to_the_tests_kubeconfig_is_dropped_with_a_note(record, capsys):
+    record('echo >> "$KUBECONFIG"').close()
+    assert "changes to the test's kubeconfig are dropped" in capsys.readouterr().err

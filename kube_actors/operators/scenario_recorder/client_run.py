@@ -19,7 +19,7 @@ from kube_actors.host import exit_code, init_command
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
-from kube_actors.operators.scenario_recorder.credentials import confine_to, keep_client_files
+from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.store.messages import Watch
 
@@ -93,9 +93,8 @@ class ClientRun(OperatorRun):
 
 async def _run_client(command: Sequence[str], kubeconfig: Path) -> int:
     """Run a command on our terminal, with its output on stderr. Nothing of it outlives the call."""
-    prefix, env = await run_in_thread(confine_to, kubeconfig)
     with ExitStack() as stack:
-        stack.callback(keep_client_files, kubeconfig)
+        prefix, env = await run_in_thread(confine_to, kubeconfig, stack)
         process = _start([*prefix, *command], env, stack)
         return exit_code(await run_in_thread(process.wait, abandon_on_cancel=True))
 

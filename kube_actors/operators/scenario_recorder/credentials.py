@@ -1,10 +1,19 @@
-"""Keeps a recorded client from the user's own clusters, even if it ignores ``$KUBECONFIG``."""
+"""Keeps a recorded client from the user's own clusters, even if it ignores ``$KUBECONFIG``.
 
+The client gets a substitute for ``~/.kube``, which lies inside the real one. Afterwards we delete
+only what we put there and is unchanged. The rest is renamed into place, or stays where it is.
+"""
+
+import filecmp
+import hashlib
 import os
 import shutil
+import stat
 import sys
-from collections.abc import Mapping
-from contextlib import suppress
+import tempfile
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -15,17 +24,23 @@ from kube_actors.cluster.kind_replacement import (
     user_kubeconfigs,
 )
 from kube_actors.node.runtimes import process
-from kube_actors.serialization import EMPTY_FILE, printable, write_output
+from kube_actors.serialization import printable
 
 _POD_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+_PREFIX = "kube-actors-client-"
+
+_Identity = tuple[int, int, bytes]
+"""The inode, the mode, and a file's digest or a link's target."""
 
 
-def confine_to(kubeconfig: Path) -> tuple[list[str], dict[str, str]]:
+def confine_to(kubeconfig: Path, stack: ExitStack) -> tuple[list[str], dict[str, str]]:
     """Return the words before a client, and its environment, with which it finds only this file.
 
     The user's kubeconfigs are covered with it. Without namespaces the client gets another home
-    directory beside it, and a warning names the files that it can still open.
+    directory, and a warning names the files that it can still open. Close ``stack`` once the client
+    has ended, to move its files to the real directories.
     """
+    stack.callback(_note_if_changed, kubeconfig, _identity(kubeconfig))
     named = dict.fromkeys(filter(KUBECONFIG_VARIABLE.fullmatch, os.environ), str(kubeconfig))
     merged = {**os.environ, **named, **client_environment(kubeconfig)}
     env = {name: value for name, value in merged.items() if value is not None}
@@ -34,11 +49,10 @@ def confine_to(kubeconfig: Path) -> tuple[list[str], dict[str, str]]:
         covers[_POD_TOKEN] = os.devnull
     mirrors = {}
     # A file's cover falls off when another program renames a new file over it.
-    for number, directory in enumerate(map(Path, kube_directories())):
+    for directory in map(Path, kube_directories()):
         if not any(path.is_relative_to(directory) for path in (kubeconfig.resolve(), Path.cwd())):
-            mirror = kubeconfig.with_name(f"kube-{number}")
-            _mirror([directory], mirror, covers)
-            mirrors[str(directory)] = str(mirror)
+            fill = partial(_mirror, [directory], covers)
+            mirrors[str(directory)] = str(_substitute(directory, fill, stack))
     if not (covers or mirrors):
         return [], env
     prefix = process.covering_prefix(covers | mirrors)
@@ -50,66 +64,124 @@ def confine_to(kubeconfig: Path) -> tuple[list[str], dict[str, str]]:
         f"warning: there is no mount namespace here ({obstacle}): the client gets another $HOME, "
         f"but can open these by their full paths: {', '.join(covers)}\n"
     )
-    return [], env | {"HOME": str(_make_home(kubeconfig))}
+    home = _substitute(Path.home(), partial(_link_home, kubeconfig), stack)
+    return [], env | {"HOME": str(home)}
 
 
-def keep_client_files(kubeconfig: Path) -> None:
-    """Save the files that a client has put into its copy of ``~/.kube`` or of the home directory.
-
-    They may have been moved there. None replaces a file: a taken name gets a number.
-    """
-    originals = {f"kube-{number}": Path(path) for number, path in enumerate(kube_directories())}
-    for name, original in (originals | {"home": Path.home()}).items():
-        copy = kubeconfig.with_name(name)
-        for folder, folders, names in os.walk(copy):
-            folders[:] = [each for each in folders if not each.endswith("cache")]
-            for source in (Path(folder, each) for each in names):
-                if source.is_file() and not source.is_symlink():
-                    _keep(source, original / source.relative_to(copy))
+def _note_if_changed(kubeconfig: Path, before: _Identity | None) -> None:
+    if _identity(kubeconfig) != before:
+        _say("note: the client's changes to the test's kubeconfig are dropped with the cluster")
 
 
-def _keep(source: Path, wanted: Path) -> None:
+def _substitute(original: Path, fill: Callable[[Path], None], stack: ExitStack) -> Path:
+    """Make a directory that stands for ``original``, on its file system if that is writable."""
+    for left in sorted(original.glob(f"{_PREFIX}*")):
+        _say(f"note: {left} has the files of another recording's client; remove it when done")
     try:
-        content = source.read_bytes()
-        for number in count(1):
-            path = wanted if number == 1 else wanted.with_name(f"{wanted.name}.{number}")
-            if path.is_file() and path.read_bytes() == content:
-                return
-            if not os.path.lexists(path):
-                write_output(path, content, EMPTY_FILE, private=True)
-                sys.stderr.write(f"note: the client's file is kept as {printable(str(path))}\n")
-                return
-    except OSError as error:
-        sys.stderr.write(f"warning: a file of the client is not kept: {printable(str(error))}\n")
+        directory = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=original))
+    except OSError:
+        directory = Path(tempfile.mkdtemp(prefix=_PREFIX))
+    try:
+        fill(directory)
+    finally:
+        ours = {
+            path: _identity(path)
+            for folder, folders, names in os.walk(directory)
+            for path in (Path(folder, name) for name in (*folders, *names))
+        }
+        stack.callback(_dissolve, directory, original, ours)
+    return directory
 
 
-def _mirror(trail: list[Path], target: Path, covers: Mapping[str, str]) -> None:
+def _identity(path: Path) -> _Identity | None:
+    try:
+        status, content = path.lstat(), b""
+        if stat.S_ISLNK(status.st_mode):
+            content = os.fsencode(path.readlink())
+        elif stat.S_ISREG(status.st_mode):
+            with path.open("rb") as file:
+                content = hashlib.file_digest(file, "sha256").digest()
+    except OSError:
+        return None
+    return status.st_ino, status.st_mode, content
+
+
+def _dissolve(directory: Path, original: Path, ours: Mapping[Path, _Identity | None]) -> None:
+    """Delete our unchanged entries, and move all others to ``original``."""
+    for path, identity in reversed(list(ours.items())):  # A directory follows its entries.
+        # Below a link that the client has made, the same name is not ours.
+        is_inside = Path(os.path.realpath(path.parent)).is_relative_to(directory.resolve())
+        if identity and is_inside and _identity(path) == identity:
+            with suppress(OSError):
+                if stat.S_ISDIR(identity[1]):
+                    path.rmdir()
+                else:
+                    path.unlink()
+    _merge(directory, original, (original / "cache", original / ".kube" / "cache"))
+    if os.path.lexists(directory):
+        _say(f"warning: files of the client cannot be moved to {original}, and stay in {directory}")
+
+
+def _merge(directory: Path, target: Path, caches: tuple[Path, ...]) -> None:
+    """Move the entries that can be moved, with a note unless they are in kubectl's ``caches``."""
+    with suppress(OSError):
+        for source in sorted(directory.iterdir()):
+            wanted = target / source.name
+            with suppress(OSError):
+                if source.is_dir() and not source.is_symlink() and wanted.is_dir():
+                    _merge(source, wanted, caches)
+                elif (path := _move(source, wanted)) and not any(map(path.is_relative_to, caches)):
+                    _say(f"note: the client's file is kept as {path}")
+        directory.rmdir()
+
+
+def _move(source: Path, wanted: Path) -> Path | None:
+    """Rename an entry, with a number if the name is taken; return None if it is there already."""
+    numbered = (wanted.with_name(f"{wanted.name}.{number}") for number in count(2))
+    path = wanted
+    while os.path.lexists(path):
+        modes = {each.lstat().st_mode for each in (source, path)}
+        if len(modes) == 1 and stat.S_ISREG(*modes) and filecmp.cmp(source, path, shallow=False):
+            source.unlink()
+            return None
+        path = next(numbered)
+    return source.rename(path)
+
+
+def _mirror(trail: list[Path], covers: Mapping[str, str], target: Path) -> None:
     """Copy the last directory of ``trail``, with covers for kubeconfigs, and without caches.
 
     ``trail`` has the real paths from ``.kube`` down. Other files outside it are linked, not copied.
     """
-    target.mkdir()
-    for entry in trail[-1].glob("*"):
+    for entry in _entries(trail[-1]):
         real, copy = Path(os.path.realpath(entry)), target / entry.name
         is_inside = real == entry and real.is_relative_to(trail[0])
         is_loop = any(path.is_relative_to(real) for path in trail)
         with suppress(OSError):  # The client could not read it either.
             if str(real) in covers:
-                copy.symlink_to(covers[str(real)])
+                shutil.copy(covers[str(real)], copy)
             elif is_loop or not (is_inside or any(real in Path(path).parents for path in covers)):
                 copy.symlink_to(real)
             elif real.is_file():
                 shutil.copy(real, copy)
             elif real.is_dir() and not entry.name.endswith("cache"):
-                _mirror([*trail, real], copy, covers)
+                copy.mkdir(0o700)
+                _mirror([*trail, real], covers, copy)
 
 
-def _make_home(kubeconfig: Path) -> Path:
-    """Make a directory with links to all of the user's home but ``.kube``."""
-    home = kubeconfig.with_name("home")
-    (home / ".kube").mkdir(parents=True)
-    (home / ".kube" / "config").symlink_to(kubeconfig)
-    for entry in Path.home().glob("*"):
+def _link_home(kubeconfig: Path, home: Path) -> None:
+    """Fill a directory with links to all of the user's home but ``.kube``."""
+    (home / ".kube").mkdir(0o700)
+    shutil.copy(kubeconfig, home / ".kube" / "config")
+    for entry in _entries(Path.home()):
         if entry.name != ".kube":
             (home / entry.name).symlink_to(entry)
-    return home
+
+
+def _entries(directory: Path) -> list[Path]:
+    return [entry for entry in directory.glob("*") if not entry.name.startswith(_PREFIX)]
+
+
+def _say(line: str) -> None:
+    with suppress(OSError):  # The files must be moved even if the terminal is gone.
+        sys.stderr.write(f"{printable(line)}\n")
