@@ -15,7 +15,19 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kube_actors.cluster.kubeconfig_merge import Config, is_in_use, merged, with_free_names, without
+from kube_actors.cluster.kubeconfig_merge import (
+    Config,
+    displaced,
+    has_settings,
+    is_in_use,
+    is_listed,
+    merged,
+    restored,
+    switched,
+    with_free_names,
+    with_settings,
+    without,
+)
 from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import (
     ANY_FILE,
@@ -52,7 +64,7 @@ def has_one_cluster(path: Path) -> bool:
 def write_kubeconfig(path: Path, kubeconfig: Config) -> Path:
     """Merge a kubeconfig into a file that only its owner can read. Raises OSError."""
     path = expand_home(path)
-    _add(path, kubeconfig)
+    _add(path, kubeconfig, is_permanent=True)
     return path
 
 
@@ -62,43 +74,57 @@ def in_kubeconfig(path: Path, kubeconfig: Config, *, switch_back: bool = False) 
 
     No context is current then, so that a client that still means this cluster reaches no other.
     ``switch_back`` restores the earlier one instead, and never switches away from a running
-    cluster of ours. Raises OSError, but only on entry.
+    cluster of ours. A stopped cluster whose name it took gets its entries back, and entries that
+    the cluster had before stay. Raises OSError, but only on entry.
     """
     path = expand_home(path)
     absolute, process = path.absolute(), os.getpid()
-    added, earlier = _add(path, kubeconfig, yields=switch_back)
+    added, before = _add(path, kubeconfig, yields=switch_back)
     try:
         yield path
     finally:
         try:
             if os.getpid() == process:
-                _remove(absolute, added, earlier if switch_back else "")
+                _remove(absolute, added, before, switch_back)
         except OSError as error:
             logger.warning("the stopped cluster stays in a kubeconfig: %s", error)
 
 
-def _add(path: Path, kubeconfig: Config, *, yields: bool = False) -> tuple[Config, str]:
-    """Return the entries under the names that they got, and the context that was current."""
+def _add(
+    path: Path, kubeconfig: Config, *, yields: bool = False, is_permanent: bool = False
+) -> tuple[Config, Config]:
+    """Return the entries under the names that they got, and the file's earlier content."""
     check_output(path, ANY_FILE)
     with _locked(path):
         old = _read(path)
         added = with_free_names(kubeconfig, old, _is_stopped) if old else kubeconfig
+        if is_listed(old, added):
+            added = with_settings(added, old)
         if yields and is_in_use(old, _is_stopped):
             added = added | {"current-context": ""}
         try:
             new = merged(old, added)
         except ValueError as error:
             raise OutputError(errno.EEXIST, str(error), str(path)) from None
+        if is_permanent and has_settings(earlier := displaced(old, added)):
+            new = restored(new, earlier)
         _write(path, new)
-    return added, old.get("current-context") or ""
+    return added, old
 
 
-def _remove(path: Path, added: Config, current: str) -> None:
+def _remove(path: Path, added: Config, before: Config, switch_back: bool) -> None:
     if not path.is_file():
         return
     with _locked(path):
         old = _read(path)
-        if (new := without(old, added, current)) != old:
+        current, earlier = before.get("current-context") or "", displaced(before, added)
+        if is_listed(before, added):
+            new = switched(old, added, current) if switch_back else old
+        else:
+            # The context of a displaced cluster leads to no running one.
+            is_kept = switch_back or (earlier and current == added.get("current-context"))
+            new = without(old, added, current if is_kept else "", earlier)
+        if new != old:
             _write(path, new)
 
 

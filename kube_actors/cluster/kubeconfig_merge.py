@@ -17,6 +17,13 @@ _NAME = "kube-actors"
 _LISTS = ("clusters", "users", "contexts")
 _AUTHORITY = "certificate-authority-data"
 _CURRENT = "current-context"
+_OUR_FIELDS = {
+    "clusters": {"server", _AUTHORITY},
+    "users": {"token", "client-certificate-data", "client-key-data"}
+    | {"client-certificate", "client-key"},  # kubectl rejects a file beside its data.
+    "contexts": {"cluster", "user"},
+}
+"""What a start writes anew. All other fields of our entries are the user's settings."""
 
 
 def with_free_names(new: Config, old: Config, is_stopped: Callable[[str], bool]) -> Config:
@@ -38,6 +45,70 @@ def with_free_names(new: Config, old: Config, is_stopped: Callable[[str], bool])
     }
 
 
+def is_listed(config: Config, new: Config) -> bool:
+    """Check whether ``config`` has the cluster of ``new``: the same name and authority."""
+    clusters = _entries(config, "clusters")
+    return any(
+        cluster.get(_AUTHORITY) and clusters.get(name, {}).get(_AUTHORITY) == cluster[_AUTHORITY]
+        for name, cluster in _entries(new, "clusters").items()
+    )
+
+
+def with_settings(new: Config, old: Config) -> Config:
+    """Copy the user's settings from the entries of ``old`` to those with their names in ``new``."""
+    result = dict(new)
+    for key in _LISTS:
+        result[key] = [
+            {"name": name, key.removesuffix("s"): _settings(old, key, name) | fields}
+            for name, fields in _entries(new, key).items()
+        ]
+    return result
+
+
+def has_settings(config: Config) -> bool:
+    """Check whether any entry has a field that we did not write."""
+    return any(_settings(config, key, name) for key in _LISTS for name in _entries(config, key))
+
+
+def displaced(old: Config, new: Config) -> Config:
+    """Return the entries of another cluster that ``new`` replaces in ``old``; empty if none."""
+    found = {
+        key: [entry for entry in old.get(key) or () if entry not in _others(old, new, key)]
+        for key in _LISTS
+    }
+    return found if found["clusters"] and not is_listed(old, new) else {}
+
+
+def restored(config: Config, entries: Config) -> Config:
+    """Add entries that were displaced, with a number where their name is taken."""
+    result = dict(config)
+    names: dict[tuple[str, str], str] = {}
+    for key in filter(entries.get, _LISTS):
+        noun = key.removesuffix("s")
+        for name, fields in _entries(entries, key).items():
+            taken = _entries(result, key).keys()
+            wanted = name
+            if key == "users" and name in taken:  # A restart knows its user by this prefix.
+                (cluster,) = _entries(entries, "clusters")
+                wanted = f"{names['cluster', cluster]}-{name.removeprefix(f'{cluster}-')}"
+            free = next(each for each in _numbered(wanted) if each not in taken)
+            names[noun, name] = free
+            renamed = {
+                field: names[field, value]
+                for field, value in fields.items()
+                if field in _OUR_FIELDS["contexts"] and (field, value) in names
+            }
+            result[key] = [{"name": free, noun: fields | renamed}, *(result.get(key) or ())]
+    return result
+
+
+def switched(config: Config, added: Config, current: str) -> Config:
+    """Make ``current`` the current context, if it exists and that of ``added`` still is."""
+    if config.get(_CURRENT) != added.get(_CURRENT):
+        return config
+    return config | {_CURRENT: current if current in _entries(config, "contexts") else ""}
+
+
 def merged(old: Config, new: Config) -> Config:
     """Add the entries of ``new``, in place of those with the same names.
 
@@ -55,25 +126,31 @@ def merged(old: Config, new: Config) -> Config:
     return result
 
 
-def without(config: Config, added: Config, current: str = "") -> Config:
+def without(
+    config: Config, added: Config, current: str = "", earlier: Config | None = None
+) -> Config:
     """Remove the entries of ``added``, but for those that someone else has changed or uses.
 
-    A file with no other cluster stays as it is. If the current context goes, ``current`` takes its
-    place, provided that it exists.
+    The ``earlier`` entries that they displaced come back. Without those, a file with no other
+    cluster stays as it is. If the current context goes, ``current`` takes its place, provided that
+    it exists.
     """
     result = dict(config)
+    earlier = earlier or {}
     ((name, cluster),) = _entries(added, "clusters").items()
-    if _entries(config, "clusters").get(name) != cluster or not _others(config, added, "clusters"):
-        return result
+    is_last = not (earlier or _others(config, added, "clusters"))
+    if _entries(config, "clusters").get(name) != cluster or is_last:
+        return restored(result, earlier)
     if _entries(config, "contexts").get(name, {}).get("cluster") == name:
         result["contexts"] = _others(config, added, "contexts")
         if config.get(_CURRENT) == name:
-            result[_CURRENT] = current if current in _entries(result, "contexts") else ""
+            contexts = _entries(result, "contexts") | _entries(earlier, "contexts")
+            result[_CURRENT] = current if current in contexts else ""
     for noun, key in (("cluster", "clusters"), ("user", "users")):
         used = {context.get(noun) for context in _entries(result, "contexts").values()}
         unused = [entry for entry in added[key] if entry["name"] not in used]
         result[key] = [entry for entry in config.get(key) or () if entry not in unused]
-    return result
+    return restored(result, earlier)
 
 
 def is_in_use(config: Config, is_stopped: Callable[[str], bool]) -> bool:
@@ -100,7 +177,13 @@ def _cluster_name(cluster: Config, old: Config, is_stopped: Callable[[str], bool
         is_ours = is_same or (not is_shared and _is_own_authority(authority))
         return is_ours and (server == cluster.get("server") or is_stopped(server))
 
-    present = (name for name in clusters if name.startswith(_NAME) and clusters[name] == cluster)
+    same = [
+        name
+        for name, each in clusters.items()
+        if name.startswith(_NAME) and each.get(_AUTHORITY) == cluster.get(_AUTHORITY)
+    ]
+    # The masters of one cluster differ only in their addresses.
+    present = sorted(same, key=lambda name: clusters[name].get("server") != cluster.get("server"))
     return next(filter(is_free, present), "") or next(filter(is_free, _numbered(_NAME)))
 
 
@@ -114,6 +197,11 @@ def _user_name(user: str, cluster: str, old: Config) -> str:
     if user not in taken and _entries(old, "clusters").keys() <= {cluster}:
         return user
     return next(name for name in _numbered(f"{cluster}-{user}") if name not in taken)
+
+
+def _settings(config: Config, key: str, name: str) -> Config:
+    fields = _entries(config, key).get(name, {})
+    return {field: value for field, value in fields.items() if field not in _OUR_FIELDS[key]}
 
 
 def _is_own_authority(encoded: str) -> bool:

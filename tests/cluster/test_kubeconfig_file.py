@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from kube_actors import Cluster
+from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import create_authority, kubeconfig
 from kube_actors.cluster import in_kubeconfig, kubeconfig_file, write_kubeconfig
 from kube_actors.kubeconfig import merge_files
@@ -81,8 +82,7 @@ def test_a_running_cluster_keeps_its_name_and_a_stopped_one_is_replaced(tmp_path
         with in_kubeconfig(path, ours("b")):
             assert tokens(path) == {"kube-actors": "a", "kube-actors-2": "b"}
         assert tokens(path) == {"kube-actors": "a"}
-    with in_kubeconfig(path, last := ours("c")):
-        pass
+    write_kubeconfig(path, last := ours("c"))
     assert read(path) == last
 
 
@@ -161,3 +161,45 @@ def test_a_renamed_context_keeps_its_stopped_cluster(path):
     write_kubeconfig(path, ours("second"))
     assert config["clusters"][0] in read(path)["clusters"]
     assert tokens(path) == {"mine": "first", "kube-actors-2": "second", "work": "theirs"}
+
+
+def add_settings(path):
+    config = read(path)
+    config["clusters"][0]["cluster"]["tls-server-name"] = "kubernetes"
+    config["users"][0]["user"]["as"] = "me"
+    config["contexts"][0]["context"]["namespace"] = "team"
+    path.write_text(dump_yaml(config))
+    return config
+
+
+@pytest.mark.parametrize("text", [THEIRS, ""], ids=["shared", "alone"])
+@pytest.mark.parametrize("switch_back", [False, True])
+@pytest.mark.parametrize("is_same", [False, True], ids=["another", "same"])
+def test_a_temporary_cluster_leaves_a_stopped_ones_entries(path, text, switch_back, is_same):
+    path.write_text(text)
+    write_kubeconfig(path, durable := ours("a"))
+    before = add_settings(path)
+    with in_kubeconfig(path, durable if is_same else ours("b"), switch_back=switch_back):
+        assert tokens(path)["kube-actors"] == ("a" if is_same else "b")
+    assert read(path) == before
+
+
+def test_a_restarted_cluster_renews_its_own_fields_and_keeps_the_users(path):
+    write_kubeconfig(path, durable := ours("a"))
+    expected = add_settings(path)
+    for config in (durable, expected):
+        config["clusters"][0]["cluster"]["server"] = "https://localhost:0"
+        config["users"][0]["user"]["token"] = "renewed"
+    write_kubeconfig(path, durable)
+    assert read(path) == expected
+
+
+def test_a_stopped_cluster_with_settings_gets_a_number_and_finds_it_again(path):
+    write_kubeconfig(path, first := ours("a"))
+    add_settings(path)
+    write_kubeconfig(path, ours("b"))
+    assert tokens(path) == {"kube-actors": "b", "kube-actors-2": "a", "work": "theirs"}
+    write_kubeconfig(path, first)
+    context = read(path)["contexts"][0]
+    assert (context["name"], context["context"]["namespace"]) == ("kube-actors-2", "team")
+    assert (len(read(path)["users"]), read(path)["current-context"]) == (3, "kube-actors-2")
