@@ -6,11 +6,13 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+import click
 import pytest
 from click.testing import CliRunner
 
@@ -19,6 +21,7 @@ from kube_actors.apiserver.audit import LogFile, LogLimits
 from kube_actors.cli import main
 from kube_actors.serialization import output_files
 from tests.chaos.test_verdict import app
+from tests.lab import maelstrom_workload_node
 from tests.operators.test_acceptance import CRASH, finding
 
 FOREIGN = '{"written by": "another program"}\n'
@@ -29,6 +32,8 @@ RESTORE = "store snapshot restore {inputs}/snapshot"
 COMPARE = "lab compare {inputs}/experiment.json"
 LAB_RUN = "lab run primary-backup --mutant backup-reads --fault none --duration 1 --shrink-time 0"
 CHAOS = "chaos run -f {inputs}/app.json --masters 1 --max-errors 0 --fault pod-kill --jobs 1"
+MAELSTROM = "lab maelstrom -w echo --duration 0.2 --faults none --nodes 1 --report={directory} -- "
+MAELSTROM += shlex.join([sys.executable, "-I", "-S", maelstrom_workload_node.__file__, "echo"])
 
 
 class Output(NamedTuple):
@@ -78,7 +83,8 @@ FILES = {
 }
 DIRECTORIES = {
     "lab run": FILES["lab run --report"],
-    "write_report": FILES["write_report"],
+    "lab maelstrom": Output(MAELSTROM),
+    "test": FILES["write_report"],
     "sim run": Output(
         f"sim run {BUG} --seed 0 --jobs 1 --shrink-time 0 --report={{directory}}", is_slow=True
     ),
@@ -219,6 +225,60 @@ def test_a_rerun_in_a_directory_replaces_only_our_own_files(output, write):
         path.write_text(FOREIGN)
     write(output, "a/b")
     assert [path for path in theirs if path.read_text() != FOREIGN] == []
+
+
+def commands_with_reports(command, *words):
+    if any("--report" in parameter.opts for parameter in command.params):
+        yield " ".join(words)
+    if isinstance(command, click.Group):
+        context = click.Context(command)
+        for name in command.list_commands(context):
+            yield from commands_with_reports(command.get_command(context, name), *words, name)
+
+
+def test_every_command_with_a_report_is_in_the_tables():
+    # For a command whose report is a directory, a row for one of its files is not enough.
+    assert set(commands_with_reports(main)) - DIRECTORIES.keys() == {"sim replay"}
+    assert "sim replay --report" in FILES
+
+
+def test_a_maelstrom_log_holds_one_run_and_the_users_file_stays(write):
+    for _ in range(2):
+        write(Output(MAELSTROM))
+        assert Path("n0.log").read_text().split().count("init") == 1
+    Path("n0.log").write_text(FOREIGN)
+    for _ in range(2):
+        write(Output(MAELSTROM))
+        assert Path("n0.kube-actors.log").read_text().split().count("init") == 1
+    assert Path("n0.log").read_text() == FOREIGN
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("name", ["a.svg", "a.png", "a.pdf"])
+def test_a_plot_destroys_no_other_figure(name, write, caplog):
+    from matplotlib.figure import Figure
+
+    output, path = FILES[f"lab compare --plot {name}"], Path(name)
+    Figure().savefig(name)
+    before = contents()
+    assert write(output).startswith(f"error: --plot: {name} cannot be written")
+    assert contents() == before
+    Figure((7.5, 3)).savefig(name)  # As earlier releases drew it.
+    old = path.read_bytes()
+    printed = write(output)
+    (copy,) = contents().keys() - {path}
+    assert copy.read_bytes() == old != path.read_bytes()
+    assert f"kept as {copy}" in printed + caplog.text
+    path.write_bytes(path.read_bytes() + b"\n")
+    assert "cannot be written" not in write(output)
+    assert contents().keys() == {path, copy}
+
+
+@pytest.mark.parametrize("name", ["m1.key", "m1.crt"])
+def test_pki_issue_names_the_file_that_is_in_its_way(name, write):
+    write(Output("pki init pki"))
+    Path("pki", name).write_text(FOREIGN)
+    assert f"{name} already exists" in write(Output("pki issue pki m1"))
 
 
 def test_a_failed_directory_is_reported_by_the_name_that_the_user_gave(write, monkeypatch):

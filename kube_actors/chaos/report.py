@@ -23,10 +23,7 @@ from kube_actors.chaos.summary import HEAD, folded, headline, outage_text, outag
 from kube_actors.chaos.traffic import Traffic, seconds
 from kube_actors.chaos.verdict import Row, patches_of, remarks, summarize_writes, worst_rows
 from kube_actors.faults import Evidence
-from kube_actors.serialization import (
-    output_kinds,
-    write_attachment,
-)
+from kube_actors.serialization import write_remedies
 
 _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
@@ -103,8 +100,7 @@ def write_report(
         cases.append(junit.Case("the remaining runs", "the test was stopped before its end"))
     page = report.write(directory, cases, "chaos run")
     if patches:
-        text = output_kinds.REMEDIES_HEADING + patches
-        write_attachment(directory / "remedies.yaml", text, output_kinds.REMEDIES)
+        write_remedies(directory / "remedies.yaml", patches)
     return page
 
 

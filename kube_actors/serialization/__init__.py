@@ -45,6 +45,7 @@ from kube_actors.serialization.private_files import (
     private_opener,
     remove_tree,
 )
+from kube_actors.serialization.remedies_file import write_remedies
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
 from kube_actors.serialization.units import in_unit, parse_duration, parse_percentage, unit_of
@@ -113,6 +114,7 @@ __all__ = [
     "open_replacement",
     "output_kinds",
     "write_private",
+    "write_remedies",
 ]
 
 if not TYPE_CHECKING:

@@ -28,8 +28,6 @@ SCHEDULE = FileKind(
 )
 CAMPAIGN = FileKind("a campaign's summary", rb'\{\s+"digest": "\w*",\s+"runs": ')
 REQUESTS = FileKind("a list of requests", rb'\{(?=[^\n]*"at_?[sS]":)(?=[^\n]*"verb":)')
-REMEDIES_HEADING = "# Written by kube-actors chaos run, and replaced by the next one.\n"
-REMEDIES = FileKind("a list of remedies", rb"# Written by kube-actors chaos run")
 LAB_TRACE = FileKind("a trace of the lab", rb'\{\s*"version": \d+,\s*"protocol": ')
 RESULTS_CSV = FileKind("an experiment's results as CSV", rb"([^\n]*,)?seeds,violations\b")
 RESULTS_JSON = FileKind(
@@ -39,4 +37,5 @@ PLOT = FileKind(
     "a plot by matplotlib",
     rb'<\?xml.*<g id="figure_1">|\x89PNG.*Software\0Matplotlib|%PDF-1.\d\n%\xac\xdc \xab\xba',
 )
+LOG_DIGESTS = FileKind("a list of logs", rb"# The logs that kube-actors wrote")
 AUDIT_LOG = FileKind("an audit log", rb'.*"auditID"')

@@ -64,17 +64,20 @@ def compare(
 def _check_files(files: dict[str, Path | None]) -> None:
     """Reject what would otherwise fail only after all the runs."""
     from kube_actors._base.dependencies import require_extra
+    from kube_actors.lab.experiments import replaceable_plot
     from kube_actors.serialization import output_kinds
 
-    check_outputs(
-        csv=(files["csv"], output_kinds.RESULTS_CSV),
-        json=(files["json"], output_kinds.RESULTS_JSON),
-        plot=(files["plot"], output_kinds.PLOT),
-    )
+    plot_kind = output_kinds.PLOT
     if files["plot"] is not None:
         if files["plot"].suffix.lower() not in _PLOT_SUFFIXES:
             raise click.UsageError(f"--plot: the name must end in {', '.join(_PLOT_SUFFIXES)}")
         require_extra("plots", "--plot", "matplotlib")
+        plot_kind = replaceable_plot(files["plot"])
+    check_outputs(
+        csv=(files["csv"], output_kinds.RESULTS_CSV),
+        json=(files["json"], output_kinds.RESULTS_JSON),
+        plot=(files["plot"], plot_kind),
+    )
 
 
 def _print(results: "Results") -> bool:

@@ -116,10 +116,11 @@ class PkiDirectory:
                 f"{name!r} cannot name a process: use lower-case letters, digits and dashes, and "
                 f"none of {', '.join(RESERVED)}"
             )
-        if (self.path / f"{name}.crt").exists() or (self.path / f"{name}.key").exists():
-            raise PkiError(
-                f"{self.path / name}.crt already exists: remove it and its key to reissue it"
-            )
+        certificate, key = self.path / f"{name}.crt", self.path / f"{name}.key"
+        if certificate.exists():
+            raise PkiError(f"{certificate} already exists: remove it and its key to reissue it")
+        if key.exists():
+            raise PkiError(f"{key} already exists: move it away, or choose another name")
         authority = self._pair("ca")
         pair = issue_process(
             authority,

@@ -8,6 +8,7 @@ depend only on the experiment, never on the machine. ``shipped`` holds the built
 from kube_actors.lab.experiments.definition import SHIPPED, Experiment
 from kube_actors.lab.experiments.estimates import Estimate, mean, percentile, ratio
 from kube_actors.lab.experiments.measurement import compare, encoded_size
+from kube_actors.lab.experiments.plot_files import replaceable_plot
 from kube_actors.lab.experiments.results import Results, Row
 
 __all__ = [
@@ -21,4 +22,5 @@ __all__ = [
     "mean",
     "percentile",
     "ratio",
+    "replaceable_plot",
 ]

@@ -1,5 +1,6 @@
 """Draws estimates as bars with confidence intervals, and samples as cumulative distributions."""
 
+import io
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from importlib import import_module
@@ -8,12 +9,8 @@ from typing import Any, Final
 
 from kube_actors._base.dependencies import require_extra
 from kube_actors.lab.experiments.estimates import Estimate
-from kube_actors.serialization import (
-    ANY_FILE,
-    is_stream,
-    open_output,
-    output_kinds,
-)
+from kube_actors.lab.experiments.plot_files import METADATA, WIDTH_IN, write_plot
+from kube_actors.serialization import is_stream
 
 _POINTS_MAX: Final = 150
 _STYLE: Final = {
@@ -46,7 +43,7 @@ def draw(
     rows = math.ceil(len(parts) / columns)
     bars = len(labels) if any(isinstance(values[0][0], Estimate) for *_, values in parts) else 0
     with import_module("matplotlib").rc_context(_STYLE):
-        size = (7.5, rows * max(2.8 if rows == 1 else 1.8, 0.2 * bars + 1.2))
+        size = (WIDTH_IN, rows * max(2.8 if rows == 1 else 1.8, 0.2 * bars + 1.2))
         figure = import_module("matplotlib.figure").Figure(size, layout="constrained")
         figure.suptitle(title)
         legend: dict[str, Any] = {}
@@ -70,12 +67,10 @@ def draw(
             }
             figure.legend(legend.values(), legend, title=", ".join(axes[1:]), **placement)
         suffix = path.suffix[1:].lower() or "png"
-        metadata = {"Date": None, "Creator": None} if suffix == "svg" else None
-        # In other formats, nothing tells a plot from another picture.
-        replaces = output_kinds.PLOT if suffix in ("svg", "png", "pdf") else ANY_FILE
-        named = path if path.suffix or is_stream(path) else path.with_suffix(".png")
-        with open_output(named, replaces) as file:
-            figure.savefig(file, format=suffix, metadata=metadata)
+        content = io.BytesIO()
+        figure.savefig(content, format=suffix, metadata=METADATA.get(suffix))
+    named = path if path.suffix or is_stream(path) else path.with_suffix(".png")
+    write_plot(named, content.getvalue())
 
 
 def _parts(

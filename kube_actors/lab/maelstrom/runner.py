@@ -20,6 +20,7 @@ from kube_actors.lab.maelstrom.messages import (
     error_body,
     request_body,
 )
+from kube_actors.lab.maelstrom.node_logs import node_logs
 from kube_actors.lab.maelstrom.process import NodeProcess
 from kube_actors.lab.maelstrom.services import new_services
 from kube_actors.lab.maelstrom.workloads import grid, maelstrom_workload
@@ -74,7 +75,8 @@ def run_maelstrom(
         seed: Decides latencies and requests.
         schedule: Process and network faults, on ``node/1``, ``node/2`` and so on.
         setup: The nodes, latencies and workload, which may have Maelstrom's name.
-        logs: An existing directory, which gets each node's stderr as ``nN.log``.
+        logs: An existing directory, which gets each node's stderr as ``nN.log``, or as
+            ``nN.kube-actors.log`` if another program's file has that name.
         first_node: The number in the name of ``node/1``. By default it is 0, as in Maelstrom; but
             if a node sends to the name after the last, the run warns and begins again with 1.
 
@@ -113,7 +115,8 @@ class _Bridge(Watcher):
         self, command: Sequence[str], seed: int, setup: Setup, logs: Path, first_node: int | None
     ) -> None:
         self._command = command
-        self._logs = logs
+        self._directory = logs
+        self._logs: dict[str, Path] = {}
         self._names = {node: f"n{number}" for number, node in enumerate(setup.ids, first_node or 0)}
         self._ids = {name: node for node, name in self._names.items()}
         self._name_after_last = f"n{setup.nodes}" if first_node is None else None
@@ -133,18 +136,19 @@ class _Bridge(Watcher):
 
     def run(self, schedule: Schedule) -> Outcome:
         """Run the simulation, and end every process. Raises LabError."""
-        try:
-            outcome = self.simulation.run(schedule, self)
-        finally:
-            for process in self.processes.values():
-                process.kill()
+        with node_logs(self._directory, self._ids) as self._logs:
+            try:
+                outcome = self.simulation.run(schedule, self)
+            finally:
+                for process in self.processes.values():
+                    process.kill()
         if self.failure:
             raise self.failure
         return outcome
 
     def start(self, node: int) -> None:
         name = self._names[node]
-        self.processes[node] = NodeProcess(name, self._command, self._logs / f"{name}.log")
+        self.processes[node] = NodeProcess(name, self._command, self._logs[name])
         names = list(self._ids)
         self._configure(node, {"type": "init", "msg_id": 0, "node_id": name, "node_ids": names})
         if self._workload == "broadcast":

@@ -1,0 +1,78 @@
+"""Tells our plots from other figures by matplotlib, so that a new plot destroys no figure.
+
+Ours name their creator in the metadata. Those of earlier releases do not, and only their width
+suggests it, so such a figure is replaced but kept under a second name.
+"""
+
+import hashlib
+import logging
+import os
+import re
+from importlib import import_module
+from pathlib import Path
+from typing import Final
+
+from kube_actors.serialization import (
+    ANY_FILE,
+    EMPTY_FILE,
+    FileKind,
+    check_output,
+    expand_home,
+    is_stream,
+    output_kinds,
+    write_output,
+)
+
+logger = logging.getLogger(__name__)
+
+WIDTH_IN: Final = 7.5
+METADATA: Final[dict[str, dict[str, str | None]]] = {
+    "svg": {"Creator": "kube-actors", "Date": None},
+    "png": {"Creator": "kube-actors"},
+    "pdf": {"Creator": "kube-actors"},
+}
+"""By format. In the other formats, nothing tells a plot from another picture."""
+_MARK: Final = re.compile(
+    rb"<cc:Agent>\s*<dc:title>kube-actors<|tEXtCreator\0kube-actors|/Creator \(kube-actors\)"
+)
+_POINTS_PER_IN: Final = 72
+_METRES_PER_IN: Final = 0.0254
+
+
+def replaceable_plot(path: Path) -> FileKind:
+    """Return the kind of file that a plot may replace at this path. Needs matplotlib."""
+    if (path.suffix[1:].lower() or "png") not in METADATA:
+        return ANY_FILE
+    old = _content(path)
+    # With this setting, a plot is cropped to any width.
+    is_cropped = import_module("matplotlib").rcParams["savefig.bbox"] == "tight"
+    if _MARK.search(old) or is_cropped or abs(_width_in(old) - WIDTH_IN) < 0.02:
+        return output_kinds.PLOT
+    return FileKind("a plot of kube-actors", EMPTY_FILE.pattern)
+
+
+def write_plot(path: Path, content: bytes) -> None:
+    """Write a plot, after a copy of an unmarked one that it replaces. Raises OutputError."""
+    kind = replaceable_plot(path)
+    check_output(path, kind)
+    old = _content(path)
+    if old.strip() and old != content and not _MARK.search(old):
+        copy = path.with_suffix(f".{hashlib.sha256(old).hexdigest()[:12]}{path.suffix}")
+        write_output(copy, old, FileKind.unchanged(old))
+        logger.warning("the old %s may be another program's, and is kept as %s", path, copy)
+    write_output(path, content, kind)
+
+
+def _content(path: Path) -> bytes:
+    path = expand_home(path)
+    is_readable = os.path.isfile(path) and os.access(path, os.R_OK) and not is_stream(path)
+    return path.read_bytes() if is_readable else b""
+
+
+def _width_in(figure: bytes) -> float:
+    """Return the width of a PNG, SVG or PDF figure; 0 if it has none."""
+    if png := re.match(rb"\x89PNG.{8}IHDR(.{4}).*?pHYs(.{4})", figure, re.DOTALL):
+        pixels, per_metre = map(int.from_bytes, png.groups())
+        return pixels / per_metre / _METRES_PER_IN if per_metre else 0
+    points = re.search(rb'(?:<svg [^>]*width="|/MediaBox \[ 0 0 )(\d+(?:\.\d+)?)', figure)
+    return float(points[1]) / _POINTS_PER_IN if points else 0

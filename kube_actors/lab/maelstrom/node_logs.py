@@ -1,0 +1,59 @@
+"""The files for the nodes' stderr, each of which holds one run.
+
+A log has no format, so a hidden list beside it has its digest. A later run empties the logs that
+still match, and leaves every other file alone.
+"""
+
+import hashlib
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from kube_actors.serialization import (
+    ANY_FILE,
+    EMPTY_FILE,
+    InputError,
+    is_stream,
+    output_kinds,
+    read_text,
+    write_attachment,
+    write_output,
+)
+
+_LIST = ".kube-actors-logs"
+_HEADING = "# The logs that kube-actors wrote, and may replace.\n"
+
+
+@contextmanager
+def node_logs(directory: Path, nodes: Iterable[str]) -> Iterator[dict[str, Path]]:
+    """Yield an empty file for each node's name, to append to. Raises OutputError."""
+    listed: list[str] = []
+    with suppress(InputError):
+        if os.path.isfile(directory / _LIST):
+            listed = read_text(directory / _LIST).splitlines()[1:]
+    logs = {}
+    for node in nodes:
+        path = directory / f"{node}.log"
+        kind = ANY_FILE if _line(path) in listed else EMPTY_FILE
+        logs[node] = path if is_stream(path) else write_attachment(path, b"", kind)
+    try:
+        yield logs
+    finally:
+        names = {path.name for path in logs.values()}
+        lines = [line for line in listed if line.partition("  ")[2] not in names]
+        lines += filter(None, map(_line, logs.values()))
+        with suppress(OSError):  # The next run then takes other names.
+            text = _HEADING + "".join(f"{line}\n" for line in lines)
+            write_output(directory / _LIST, text, output_kinds.LOG_DIGESTS)
+
+
+def _line(log: Path) -> str | None:
+    """Return a log's line in the list, as sha256sum prints it."""
+    if is_stream(log):
+        return None
+    try:
+        with log.open("rb") as file:
+            return f"{hashlib.file_digest(file, 'sha256').hexdigest()}  {log.name}"
+    except OSError:
+        return None
