@@ -44,6 +44,12 @@ def home(tmp_path, monkeypatch):
     return tmp_path / "home"
 
 
+@pytest.fixture
+def stack():
+    with ExitStack() as opened:
+        yield opened
+
+
 @pytest.mark.parametrize(
     ("files", "expected"),
     [
@@ -145,7 +151,9 @@ def test_a_discovered_build_replaces_only_its_outputs(home):
 
 
 @pytest.mark.parametrize("has_namespaces", [False, pytest.param(True, marks=pytest.mark.system)])
-def test_a_recorded_client_finds_only_the_test_cluster(has_namespaces, home, monkeypatch, capsys):
+def test_a_recorded_client_finds_only_the_test_cluster(
+    has_namespaces, home, stack, monkeypatch, capsys
+):
     real = [home / name for name in (".kube/config", ".kube/prod.yaml", "listed", "terraform")]
     real[0].parent.mkdir()
     for path in real:
@@ -158,7 +166,7 @@ def test_a_recorded_client_finds_only_the_test_cluster(has_namespaces, home, mon
     else:
         monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
     Path("kubeconfig").write_text("test\n")
-    prefix, env = confine_to(Path("kubeconfig").absolute(), ExitStack())
+    prefix, env = confine_to(Path("kubeconfig").absolute(), stack)
     client = f"cat {' '.join(paths)}; echo > ~/.kube/config"
     output = subprocess.check_output([*prefix, "sh", "-c", client], env=env, text=True)
     assert output.split() == ["test"] * len(paths)
@@ -167,16 +175,14 @@ def test_a_recorded_client_finds_only_the_test_cluster(has_namespaces, home, mon
 
 
 @pytest.mark.system
-def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home):
+def test_a_kubeconfig_that_is_replaced_during_a_recording_stays_covered(home, stack):
     real = [home / ".kube/config", home / "dotfiles/prod"]
     for path in real:
         write_output(path, "clusters: real", ANY_FILE)
     (home / ".kube/linked").symlink_to("../dotfiles")
     (home / ".kube/loop").symlink_to(".")
     (home / ".kube/kuberc").write_text("kept")
-    prefix, env = confine_to(
-        write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE), ExitStack()
-    )
+    prefix, env = confine_to(write_output(Path.cwd() / "kubeconfig", "test ", ANY_FILE), stack)
     command = [*prefix, "sh", "-c", "echo; read _; cd ~/.kube; cat config linked/prod kuberc"]
     with subprocess.Popen(
         command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -191,7 +197,7 @@ BEFORE = {"config": "clusters: real", "kuberc": "kept", "keys/old": "old"}
 
 
 @pytest.fixture(params=[False, pytest.param(True, marks=pytest.mark.system)], ids=["home", "mount"])
-def record(request, home, monkeypatch):
+def record(request, home, stack, monkeypatch):
     """Return a function that runs a confined script, and returns what ends its recording."""
     if not request.param:
         monkeypatch.setattr(process, "prefix_obstacle", lambda prefix: "denied")
@@ -199,7 +205,6 @@ def record(request, home, monkeypatch):
         write_output(home / ".kube" / name, text, ANY_FILE)
 
     def record(script):
-        stack = ExitStack()
         kubeconfig = write_output(Path.cwd() / "run/kubeconfig", "test", ANY_FILE)
         prefix, env = confine_to(kubeconfig, stack)
         subprocess.run([*prefix, "sh", "-ec", script], env=env, check=True)
