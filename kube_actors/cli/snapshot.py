@@ -11,6 +11,7 @@ from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.flags import DIRECTORY, FILE
 from kube_actors.cli.output import echo
+from kube_actors.cli.parameters import UserPath
 
 if TYPE_CHECKING:
     from kube_actors.store import SavedSnapshot
@@ -27,19 +28,21 @@ def snapshot() -> None:
 
 @snapshot.command("save")
 @kubeconfig_option
-@click.argument("file", type=FILE)
+@click.argument("target", metavar="FILE", type=UserPath(dir_okay=False, allow_dash=True))
 @click.option(
     "--data-dir",
     type=DIRECTORY,
-    help="Read this directory of a stopped cluster or member, as after the loss of a majority.",
+    help="Read this directory of a stopped cluster, a member or several masters, as after the "
+    "loss of a majority.",
 )
-def save(kubeconfig: Kubeconfig, file: Path, data_dir: Path | None) -> None:
-    """Save the store of a running cluster to FILE, atomically and verified."""
+def save(kubeconfig: Kubeconfig, target: str, data_dir: Path | None) -> None:
+    """Save the store of a running cluster to FILE, atomically and verified; - is stdout."""
     from kube_actors.cli.remote import download
     from kube_actors.serialization import FileKind, is_stream, open_output
     from kube_actors.store import DiskError, decode_saved
     from kube_actors.store.backup import SAVED_PATTERN
 
+    file = Path("/dev/stdout" if target == "-" else target)
     kind = FileKind("a saved snapshot", SAVED_PATTERN)
     with as_failure(DiskError, OSError), open_output(file, kind, private=True) as out:
         data = b"".join(_salvage(data_dir) if data_dir else download(kubeconfig, "store/snapshot"))
@@ -74,17 +77,21 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
         return
     if new.includes(old):
         return
-    if new.may_be_behind:
+    if new.may_be_behind and not new.outranks(old):
         raise click.ClickException(
-            f"{file} (revision {old.revision}) was not replaced, because the new snapshot "
-            f"(revision {new.revision}) {_BEHIND}; save it under another name"
+            f"{file} ({_position(old)}) was not replaced, because the new snapshot "
+            f"({_position(new)}) may not continue it, and {_BEHIND}; save it under another name"
         )
     copy = file.with_name(f"{file.name}.{old.sha256[:12]}")
     write_output(copy, data, ANY_FILE, private=True)
     echo(
-        f"warning: the old {file} may be newer or another cluster's, and is kept as {copy}",
+        f"warning: the old {file} may have data that the new one lacks, and is kept as {copy}",
         err=True,
     )
+
+
+def _position(saved: "SavedSnapshot") -> str:
+    return f"term {saved.term}, index {saved.index}, revision {saved.revision}"
 
 
 def _warn_if_behind(file: Path, saved: "SavedSnapshot") -> None:
@@ -95,7 +102,10 @@ def _warn_if_behind(file: Path, saved: "SavedSnapshot") -> None:
 @snapshot.command("status")
 @click.argument("file", type=FILE)
 def status(file: Path) -> None:
-    """Verify FILE and summarize its contents."""
+    """Verify FILE and summarize its contents.
+
+    Of two snapshots of one cluster, the later has the higher term, or in one term the higher index.
+    """
     saved = _read(file)
     echo(f"revision      {saved.revision}")
     echo(f"compacted to  {saved.compact_revision}")
@@ -103,6 +113,8 @@ def status(file: Path) -> None:
     echo(f"leases        {saved.leases}")
     echo(f"bytes         {saved.size_bytes}")
     echo(f"sha256        {saved.sha256}")
+    echo(f"term          {saved.term}")
+    echo(f"index         {saved.index}")
 
 
 @snapshot.command("restore")

@@ -77,6 +77,12 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
     store = data_dir / "store"
     if any(data_dir.glob("log-*.seg")):
         raise DataDirectoryError(f"{data_dir} is a member's directory: restore into a new one")
+    resolved = data_dir.resolve()
+    outer_store = resolved.parent if resolved.name.isdecimal() else resolved
+    if outer_store.name == "store" and (outer_store.parent / "masters").is_file():
+        raise DataDirectoryError(
+            f"{data_dir} is part of the store of {outer_store.parent}: restore into a new directory"
+        )
     if store.exists() and any(store.iterdir()):
         raise DataDirectoryError(f"{store} is not empty: restore into a new directory")
     if data_dir.exists() and any(data_dir.iterdir()):

@@ -13,7 +13,7 @@ import anyio
 from kube_actors import store
 from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.cluster.faults import Faults
-from kube_actors.store import Disk, DiskInUse, MemoryDisk, prepare_rebuild
+from kube_actors.store import Disk, DiskError, DiskInUse, MemoryDisk, prepare_rebuild
 
 CLOSE_S, CLOSE_ATTEMPTS = 0.1, 50
 """How long a member that was told to end may take to close its files."""
@@ -67,6 +67,8 @@ class StoreDisks:
                 # What failed once is not trusted again; this is another log.
                 self._disks.pop(master, None)
             faults.disk_replaced(master)
+        except OSError as error:
+            raise DiskError(f"cannot rebuild store/{master}: {error}") from error
         finally:
             faults.revive(name)
         return number

@@ -166,6 +166,7 @@ class StoreAdministration:
             return (await client.add_member(added.name, added.peer_urls, learner=True),)
         if verb == "update":
             known = REQUESTS.read(UpdatedMember, asked)
+            await self._check_update(client, known)
             return await client.update_member(
                 known.member,
                 name=known.name,
@@ -179,6 +180,25 @@ class StoreAdministration:
             places = sorted(self._places, key=lambda place: place in leaving)
             return await self._client(*places).remove_member(number)
         return await client.promote_member(number)
+
+    async def _check_update(self, client: StoreClient, update: UpdatedMember) -> None:
+        """Raise ValueError for another member's peer URL, or if a master would undo the update."""
+        members = {member.id: member for member in await client.members()}
+        if (own := members.pop(update.member, None)) is None:
+            raise MemberNotFound(update.member)
+        for other in members.values():
+            for url in update.peer_urls:
+                if url in other.peer_urls and url not in own.peer_urls:
+                    raise ValueError(f"member {other.id} has the peer url {url} already")
+        is_unchanged = update.name in ("", own.name) and update.peer_urls in ((), own.peer_urls)
+        if self._rebuild is not None or is_unchanged:
+            return
+        with suppress(*CANNOT_NOW):
+            await self._member(place_of(own)).status()
+            raise ValueError(
+                f"member {own.id} runs as a `master` process, which publishes its own name and "
+                "peer URL: restart it with another --name or --join"
+            )
 
     async def rebuild(self, place: int, *, is_damaged: bool = False) -> int:
         """Start the rebuild of a master's member once that is safe; return the member's old ID.
@@ -231,6 +251,7 @@ class StoreAdministration:
             places = tuple(place for place in places if place in current)
         found: dict[str, Defragmented] = {}
         errors: dict[str, ActorError] = {}
+        failed: dict[str, str] = {}
         for place in places:
             client = self._member(place)
             try:
@@ -238,11 +259,14 @@ class StoreAdministration:
                 after = await client.defragment()
             except CANNOT_NOW as error:
                 errors[str(place)] = error
+                # At once, because a member's trouble is forgotten when it restarts.
+                failed[str(place)] = str(self._refusal(error))
             else:
                 found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))
         if errors and not found:
-            raise next(iter(errors.values()))
-        failed = {place: str(self._refusal(error)) for place, error in errors.items()}
+            if all(isinstance(error, Unreachable) for error in errors.values()):
+                raise next(iter(errors.values()))
+            raise OutcomeUnknown("; ".join(failed.values()))
         return to_json_data(DefragmentedStore(found, failed))
 
     async def _snapshot(self, client: StoreClient) -> AsyncIterator[bytes]:

@@ -12,9 +12,9 @@ from click.testing import CliRunner
 import kube_actors
 from kube_actors.cli.command import main
 from kube_actors.cluster.store_layout import check_store_layout
-from kube_actors.store import Range, decode_saved
+from kube_actors.store import DeleteRange, FileDisk, Range, Txn, decode_saved
 from tests.cluster.test_store_safety import at, bare
-from tests.store.groups import put
+from tests.store.groups import open_group, put, write_until_it_works
 
 
 @pytest.fixture(scope="module")
@@ -145,3 +145,106 @@ def test_a_restore_refuses_a_members_directory_and_a_revision_that_would_overflo
     assert "a member's directory" in snapshot(*restore, stopped.data / "store/1").stderr
     assert "at or below" in snapshot(*restore, "new", "--bump-revision", 2**63 - 1).stderr
     assert not Path("new").exists()
+
+
+def test_a_restore_refuses_the_store_of_another_cluster(stopped):
+    Path("f").write_bytes(stopped.late)
+    shutil.copytree(stopped.data, "data")
+    for target in ("data/store", "data/store/4"):
+        assert "part of the store of" in snapshot("restore", "f", "--data-dir", target).stderr
+    assert snapshot("restore", "f", "--data-dir", "data/restored").exit_code == 0
+
+
+def test_a_dash_is_standard_output(stopped, capfdbinary):
+    assert snapshot("save", "-", "--data-dir", stopped.data).exit_code == 0
+    assert decode_saved(capfdbinary.readouterr().out).keys
+    assert not list(Path().iterdir())
+    snapshot("save", "./-", "--data-dir", stopped.data)
+    assert Path("-").exists()
+
+
+def run_store(directory, seed, *requests, members=1):
+    """Start a store on a directory, write, and compact away all that came before."""
+
+    async def run():
+        disks = [FileDisk(Path(directory, str(number))) for number in range(1, members + 1)]
+        async with open_group(members, disks=disks, seed=seed) as group:
+            await group.healthy()
+            for request in requests:
+                done = await group.client.txn(request)
+            await group.client.compact(done.revision)
+            await group.client.txn(put(b"last"))
+
+    kube_actors.run(run, virtual_time=True)
+
+
+@pytest.mark.parametrize("origin", ["unrelated", "copy", "copy started twice"])
+def test_the_backup_of_a_store_with_the_same_first_write_is_not_replaced(origin):
+    run_store("a", 1, put(b"schema"))
+    if origin == "unrelated":
+        run_store("b", 2, put(b"schema"))
+    else:
+        shutil.copytree("a", "b")
+    run_store("a", 3, put(b"precious"))
+    run_store("b", 4, *[put(b"last")] * 5)
+    if origin == "copy started twice":
+        run_store("b", 5, put(b"last"))
+    snapshot("save", "f", "--data-dir", "a")
+    assert "was not replaced" in snapshot("save", "f", "--data-dir", "b").stderr
+
+
+def test_nightly_saves_leave_one_file_despite_restarts_deletions_and_compaction():
+    for night in range(4):
+        run_store("a", night, Txn((), (DeleteRange(b"\0", b"\0"),)), put(b"%d" % night))
+        assert snapshot("save", "f", "--data-dir", "a").exit_code == 0
+    assert list(Path().glob("f*")) == [Path("f")]
+
+
+def test_members_of_two_copies_are_not_compared_by_their_logs():
+    run_store("one", 1, put(b"common"))
+    for seed, name in enumerate("ab", 2):
+        run_store(shutil.copytree("one", name), seed, put(name.encode()))
+        shutil.copytree(f"{name}/1", f"survivors/{name}/store")
+    assert "different clusters" in snapshot("save", "f", "--data-dir", "survivors").stderr
+
+
+@pytest.fixture(scope="module")
+def survivors(tmp_path_factory):
+    """The directories of a deposed leader with uncommitted writes, and of a later follower."""
+    root = tmp_path_factory.mktemp("survivors")
+
+    async def run():
+        disks = [FileDisk(root / str(number)) for number in (1, 2, 3)]
+        async with open_group(disks=disks) as group:
+            await group.healthy()
+            await group.client.move_leader(1)
+            await group.client.txn(put(b"common"))
+            await anyio.sleep(2)
+            group.isolate(1)
+            for _ in range(5):
+                with anyio.move_on_after(0.01):
+                    await group.at(1).txn(put(b"uncommitted"))
+            await write_until_it_works(group.at(2), b"precious", b"v")
+
+    kube_actors.run(run, virtual_time=True)
+    shutil.copytree(root / "1", root / "both/deposed/store")
+    shutil.copytree(root / "2", root / "both/follower/store")
+    return root / "both"
+
+
+def test_the_survivor_with_the_later_term_is_saved(survivors):
+    done = snapshot("save", "f", "--data-dir", survivors)
+    assert "deposed/store, which ends at term" in done.stderr
+    assert b"precious" in Path("f").read_bytes()
+    saved = decode_saved(Path("f").read_bytes())
+    assert (
+        f"term          {saved.term}\nindex         {saved.index}" in snapshot("status", "f").stdout
+    )
+
+
+def test_a_deposed_leaders_higher_revision_does_not_win_the_file(survivors):
+    snapshot("save", "f", "--data-dir", survivors / "deposed")
+    deposed = decode_saved(Path("f").read_bytes())
+    assert "is kept as" in snapshot("save", "f", "--data-dir", survivors / "follower").stderr
+    assert "was not replaced" in snapshot("save", "f", "--data-dir", survivors / "deposed").stderr
+    assert decode_saved(Path("f").read_bytes()).revision < deposed.revision

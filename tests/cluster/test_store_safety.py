@@ -1,5 +1,6 @@
 """No order of rebuilds, removals and snapshots loses an acknowledged write."""
 
+import errno
 import shutil
 from contextlib import suppress
 
@@ -8,6 +9,8 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.actor import ActorError
+from kube_actors.cluster.etcd.endpoints import _announce
+from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.store import (
     MajorityClient,
     Range,
@@ -192,3 +195,58 @@ async def test_one_foreign_directory_stops_only_its_own_member_and_is_not_saved(
         await cluster.rebuild_store(1)
         await anyio.sleep(5)
     assert b"ours" in b"".join(salvage_snapshot(ours)[0])
+
+
+async def test_a_rebuilt_member_gets_its_name_and_client_url_again():
+    async with bare() as cluster, anyio.create_task_group() as tasks:
+        tasks.start_soon(_announce, cluster.actor, member_address(2), "unix://two", "master-2")
+        await anyio.sleep(3)
+        # The member then has no entry from which the rebuild could copy them.
+        await cluster.store.remove_member(2)
+        await cluster.rebuild_store(2)
+        await anyio.sleep(10)
+        rebuilt = (await cluster.store.members())[-1]
+        assert (rebuilt.id, rebuilt.name, rebuilt.client_urls) == (4, "master-2", ("unix://two",))
+        tasks.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize(
+    ("verb", "body", "writer"),
+    [
+        ("rebuild", {"master": 3}, "identity.write_private"),
+        ("defrag", {}, "file_disk.write_snapshot"),
+    ],
+)
+async def test_a_full_disk_is_named(verb, body, writer, tmp_path, monkeypatch):
+    def fail(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    async with bare(data_dir=tmp_path) as cluster:
+        monkeypatch.setattr(f"kube_actors.store.disk.{writer}", fail)
+        with pytest.raises((ValueError, ActorError), match="No space left on device"):
+            await cluster._debug(f"store/{verb}", body)
+
+
+async def test_an_update_is_refused_if_it_collides_or_would_be_undone():
+    async with bare() as cluster:
+        await cluster.store.update_member(3, name="three", peer_urls=("https://three",))
+        await cluster.store.update_member(3, name="three")
+        with pytest.raises(ValueError, match="member 3 is called 'three' already"):
+            await cluster._debug("store/update", {"member": 2, "name": "three"})
+        with pytest.raises(ValueError, match="member 3 has the peer url"):
+            await cluster._debug("store/update", {"member": 2, "peerUrls": ["https://three"]})
+        of_processes = StoreAdministration(cluster.actor, 3, None)
+        await of_processes.answer("update", {"member": 3, "peerUrls": ["https://three"]})
+        with pytest.raises(ValueError, match="publishes its own name"):
+            await of_processes.answer("update", {"member": 2, "name": "two"})
+        cluster.faults.kill("store/2")
+        await anyio.sleep(3)
+        await of_processes.answer("update", {"member": 2, "name": "two"})
+
+
+async def test_a_directory_is_not_rebuilt_under_another_members_number(tmp_path):
+    async with bare(data_dir=tmp_path):
+        pass
+    with pytest.raises(NotAMember, match="belongs to member 2, not to member 1"):
+        prepare_rebuild(tmp_path / "store/2", 1)
+    assert prepare_rebuild(tmp_path / "store/2", 2) == 2

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.anyio
 NEWER = {
     "log format version 2": (records, "FORMAT_VERSION", 2),
     "frame format version 9": (frames, "PLAIN", frames.MAGIC + b"\x09"),
-    "state format version 3": (encoding, "_MAGIC", b"kaS\x03"),
+    "state format version 4": (encoding, "_MAGIC", b"kaS\x04"),
 }
 """What the error names, and the constant with which today's code writes such a file."""
 
@@ -95,9 +95,9 @@ async def test_a_data_directory_states_its_version_and_a_higher_one_is_rejected(
 async def test_a_newer_snapshot_is_not_called_damaged(tmp_path):
     async with cluster() as running:
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(*NEWER["state format version 3"])
+            patch.setattr(*NEWER["state format version 4"])
             newer = await running.snapshot()
-    with pytest.raises(NewerFormat, match="state format version 3"):
+    with pytest.raises(NewerFormat, match="state format version 4"):
         cluster(snapshot=newer)
     (tmp_path / "newer").write_bytes(newer)
     result = CliRunner().invoke(main, ["store", "snapshot", "status", str(tmp_path / "newer")])

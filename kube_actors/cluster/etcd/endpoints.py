@@ -19,12 +19,14 @@ from kube_actors.cluster.keys import ClusterKeys, check_replaceable
 from kube_actors.cluster.processes import PkiDirectory
 from kube_actors.serialization import make_private_directory, write_private
 from kube_actors.store import member_address
-from kube_actors.store.messages import ROOT, GetStatus, UpdateMember
+from kube_actors.store.messages import ROOT, GetStatus, ListMembers, UpdateMember
 
 if TYPE_CHECKING:
     from kube_actors.etcd import ClientCertificates
 
 ANNOUNCE_AGAIN_S = 0.25
+ANNOUNCE_CHECK_S = 2.0
+"""How often an endpoint checks whether a rebuild has given its member a new ID."""
 # The body of a watch or of a keep-alive stream lasts as long as its response does.
 _HTTP_LIMITS = Limits(body_timeout_s=math.inf, behind_bytes_max=4 << 20)
 
@@ -85,16 +87,26 @@ async def serve_members(
 
 
 async def _announce(actor: Actor, member: Address, url: str, name: str) -> None:
+    """Publish a member's name and client URL, and again for each ID that a rebuild gives it."""
+    announced_id = 0
     while True:
         try:
-            # A rebuilt member has another id than the number in its address.
-            status = await actor.call(member, GetStatus())
-            await actor.call(member, UpdateMember(status.member, client_urls=(url,), name=name))
+            member_id = (await actor.call(member, GetStatus())).member
+            if member_id != announced_id:
+                members = (await actor.call(member, ListMembers())).members
+                names = {one.id: one.name for one in members}
+                # A rebuild may have carried over a name that the administrator chose.
+                keeps_name = name in names.values() or (announced_id and names.get(member_id))
+                update = UpdateMember(
+                    member_id, client_urls=(url,), name="" if keeps_name else name
+                )
+                await actor.call(member, update)
+                announced_id = member_id
         except ActorError:
             # No quorum, or the member is down or being rebuilt: the list of members can wait.
             await anyio.sleep(ANNOUNCE_AGAIN_S)
         else:
-            return
+            await anyio.sleep(ANNOUNCE_CHECK_S)
 
 
 def issue_certificates(

@@ -74,8 +74,11 @@ class MasterList:
                 status = await actor.call(address, GetStatus(), timeout_s=ASK_S)
                 assert isinstance(status, MemberStatus)
                 own = next((one for one in answer.members if one.id == status.member), None)
-                wanted = (self.name, peer_urls, tuple(client_urls))
-                if own is not None and (own.name, own.peer_urls, own.client_urls) != wanted:
+                # An update cannot clear the client URLs, so without any they stay as they are.
+                if own is not None and (
+                    (own.name, own.peer_urls) != (self.name, peer_urls)
+                    or tuple(client_urls) not in ((), own.client_urls)
+                ):
                     said = UpdateMember(own.id, peer_urls, tuple(client_urls), self.name)
                     await actor.call(address, said, timeout_s=ASK_S)
             except ActorError:

@@ -44,7 +44,8 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
 
     Raises:
         DiskInUse: The member is running.
-        NotAMember: The directory is not a member's, or holds the group's only member.
+        NotAMember: The directory is not a member's, is that of another member than ``number``, or
+            holds the group's only member.
         CorruptLog: The identity file is corrupt and ``number`` was not given.
         NewerFormat: A newer release wrote the files.
     """
@@ -73,6 +74,7 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
         identity_file = IdentityFile(directory)
         number = number or _member_id_of(directory, identity_file)
         identity = _checked_identity(directory, identity_file)
+        _check_number(directory, identity_file, number)
         identity_file.keep(identity.marked_for_rebuild(number))
         if not identity.has_log:
             identity_file.set_aside()
@@ -98,6 +100,23 @@ def _checked_identity(directory: Path, identity_file: IdentityFile) -> Identity:
         case (voter,) if voter == identity.member or member_address(voter) == identity.place:
             raise _only_member(directory)
     return evolve(identity, begun=log.promised)
+
+
+def _check_number(directory: Path, identity_file: IdentityFile, number: int) -> None:
+    """Raise NotAMember if a directory is in its place, and ``number`` is another initial member.
+
+    A higher number may be right: an outdated copy does not know the ID from a later rebuild.
+    """
+    try:
+        identity = identity_file.load()
+    except CorruptLog:
+        return
+    name, masters = directory.resolve().name, setting_of(directory, "masters")
+    if not (name.isdecimal() and masters.isdecimal() and identity.place == f"store/{name}"):
+        return
+    own = identity.replacing or identity.member or int(name)
+    if number not in (0, own, int(name)) and number <= int(masters):
+        raise NotAMember(f"{directory} belongs to member {own}, not to member {number}")
 
 
 def _only_member(directory: Path) -> NotAMember:

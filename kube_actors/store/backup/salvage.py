@@ -5,11 +5,11 @@ acknowledged before the followers learn that. So the snapshot may include a writ
 no answer. The files are only read.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from kube_actors.raft import ConfigState, EntryType, HardState, SnapshotMetadata
+from kube_actors.raft import ConfigState, Entry, EntryType, HardState, SnapshotMetadata
 from kube_actors.store.backup.directories import NotAMember, setting_of
 from kube_actors.store.backup.snapshot_file import encode_saved
 from kube_actors.store.disk import (
@@ -24,22 +24,21 @@ from kube_actors.store.disk import (
     unlock_directory,
 )
 from kube_actors.store.messages import Command, MemberStarted, decode_batch
-from kube_actors.store.state import Applied, State
+from kube_actors.store.state import Applied, Lineage, Sessions, State, have_diverged
 
 
 def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
     """Return the blocks of a saved snapshot, and notes on the logs that were used and left out.
 
     Args:
-        directory: A member's directory, or a data directory. Of several members, the one whose log
-            would win an election is taken.
+        directory: A member's directory, a data directory, or a directory of masters' data
+            directories. Of several members, the one whose log would win an election is taken.
 
     Raises:
         DiskError: A member is running, or none has a readable log.
     """
-    places, names = ("", "store/", "[0-9]/", "store/[0-9]/"), ("log-*.seg", "snapshot-*.snap")
-    patterns = [place + name for place in places for name in names]
-    members = sorted({log.parent for pattern in patterns for log in directory.glob(pattern)})
+    members = _members_in(directory, "", "store/", "[0-9]/", "store/[0-9]/")
+    members = members or _members_in(directory, "*/store/")
     logs: dict[Path, Recovered] = {}
     notes: list[str] = []
     for member in members:
@@ -59,17 +58,32 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
         if notes:
             remedy = "use another member's directory, or restore an earlier backup"
         raise NotAMember("; ".join((f"{directory} holds no readable log: {remedy}", *notes)))
-    own = _lineage(best, logs[best])
+    own, lineage = _group_ids(best, logs[best]), _committed_lineage(logs[best])
     for member, log in logs.items():
-        other = own if member == best else _lineage(member, log)
-        if own and other and own.isdisjoint(other):
+        if member == best:
+            continue
+        other = _group_ids(member, log)
+        is_unrelated = own and other and own.isdisjoint(other)
+        if is_unrelated or have_diverged(lineage, _committed_lineage(log)):
             raise NotAMember(
                 f"{member} and {best} may hold different clusters: give the directory of the "
                 "member to save; the second has the later log"
             )
+        notes.append(f"left out {member}, which ends at {_position(log)}")
     snapshot = _replayed(logs[best])
     source = "the log" if logs[best].boots else "only the last snapshot"
-    return encode_saved(snapshot, may_be_behind=True), [*notes, f"read {source} in {best}"]
+    notes.append(f"read {source} in {best}, which ends at {_position(logs[best])}")
+    return encode_saved(snapshot, may_be_behind=True), notes
+
+
+def _members_in(directory: Path, *places: str) -> list[Path]:
+    patterns = [place + name for place in places for name in ("log-*.seg", "snapshot-*.snap")]
+    return sorted({log.parent for pattern in patterns for log in directory.glob(pattern)})
+
+
+def _position(log: Recovered) -> str:
+    term, index = _last_entry(log)
+    return f"term {term}, index {index}"
 
 
 def _read_locked(member: Path) -> Recovered:
@@ -86,15 +100,23 @@ def _last_entry(log: Recovered) -> tuple[int, int]:
     return (last.term, last.index) if last else (0, 0)
 
 
-def _commands(log: Recovered) -> Iterator[Command]:
-    for entry in log.entries:
+def _commands(entries: Iterable[Entry]) -> Iterator[Command]:
+    for entry in entries:
         if entry.type is EntryType.NORMAL and entry.data:
             yield from decode_batch(entry.data).commands
 
 
-def _lineage(member: Path, log: Recovered) -> set[int]:
+def _committed_lineage(log: Recovered) -> Lineage:
+    sessions = Sessions.restore(log.snapshot.state.sessions if log.snapshot else ())
+    committed = (entry for entry in log.entries if entry.index <= log.hard_state.commit)
+    for command in _commands(committed):
+        sessions.admit(command.member, command.incarnation, command.sequence, command.floor)
+    return sessions.lineage
+
+
+def _group_ids(member: Path, log: Recovered) -> set[int]:
     """Return the random IDs that a member shares with its group: of a restore, and of disks."""
-    requests = (command.request for command in _commands(log))
+    requests = (command.request for command in _commands(log.entries))
     known = {each.incarnation for each in requests if isinstance(each, MemberStarted)}
     if log.snapshot is not None:
         roster = log.snapshot.state.roster
@@ -110,7 +132,7 @@ def _replayed(log: Recovered) -> StateSnapshot:
     if log.snapshot is not None:
         applied.replace(State.restore(log.snapshot.state), log.snapshot.metadata)
     state = applied.state
-    for command in _commands(log):
+    for command in _commands(log.entries):
         state.apply(command)
     term, index = _last_entry(log)
     return StateSnapshot(SnapshotMetadata(index, term, state.roster.config), state.freeze())

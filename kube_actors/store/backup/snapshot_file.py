@@ -37,7 +37,10 @@ from kube_actors.store.state import (
     FrozenState,
     Keyspace,
     decode_state,
+    descends,
     encode_state,
+    have_diverged,
+    share_a_run,
 )
 
 FILE_ID = 0x6B61_5361_7665_6401
@@ -80,15 +83,44 @@ class SavedSnapshot:
         return Keyspace.restore(self.state.keyspace).count(b"\0", b"\0")
 
     def includes(self, other: "SavedSnapshot") -> bool:
-        """Check whether this is the same store as in ``other``, at the same or a later revision.
+        """Check that this snapshot continues the history in ``other``; False if that is unknown.
 
-        Only a restored group has an ID, so the keys that have not changed since must agree too.
+        It must have the members' runs that wrote ``other``. Clusters with one seed have the same
+        run IDs, so the keys must agree too, as far as compaction lets them be compared.
         """
-        if self.state.roster.group != other.state.roster.group or self.revision < other.revision:
+        if not self._is_same_group(other) or not descends(self.state.lineage, other.state.lineage):
+            return False
+        if self.revision < other.revision or (self.term, self.index) < (other.term, other.index):
             return False
         theirs = {kv.key: kv for kv in _newest(other.state.keyspace)}
-        unchanged = [kv for kv in _newest(self.state.keyspace) if kv.mod_revision <= other.revision]
-        return bool(unchanged or not theirs) and all(theirs.get(kv.key) == kv for kv in unchanged)
+        keyspace = self.state.keyspace
+        if max(keyspace.compact_revision, keyspace.first_change - 1) <= other.revision:
+            changes = keyspace.changes[: other.revision + 1 - keyspace.first_change]
+            rewound = evolve(keyspace, revision=other.revision, changes=changes)
+            return {kv.key: kv for kv in _newest(rewound)} == theirs
+        unchanged = [kv for kv in _newest(keyspace) if kv.mod_revision <= other.revision]
+        return all(theirs.get(kv.key) == kv for kv in unchanged)
+
+    def outranks(self, other: "SavedSnapshot") -> bool:
+        """Check whether ``other`` is an unconfirmed state of this store from an earlier term.
+
+        It may then have a higher revision, by writes that a deposed leader never committed.
+        """
+        return (
+            other.may_be_behind
+            and self.term > other.term
+            and self._is_same_group(other)
+            and share_a_run(self.state.lineage, other.state.lineage)
+            and not have_diverged(self.state.lineage, other.state.lineage)
+        )
+
+    def _is_same_group(self, other: "SavedSnapshot") -> bool:
+        """Check that the group IDs agree, and that no member is known by two different disks."""
+        ours, theirs = self.state.roster, other.state.roster
+        disks = {member: disk for member, disk in ours.started if disk}
+        return ours.group == theirs.group and all(
+            disks.get(member, disk) == disk for member, disk in theirs.started if disk
+        )
 
 
 def _newest(frozen: FrozenKeyspace) -> Iterator[KeyValue]:

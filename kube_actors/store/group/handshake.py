@@ -6,6 +6,10 @@ its disk is new under an old ID, a copy, or older than what it has acknowledged.
 group restored from the same data are ignored. A member that started with an empty disk neither
 sends nor accepts Raft messages until the group has confirmed that it did not lose an earlier disk
 (``incarnation.py``).
+
+A peer whose committed history has diverged (``state/lineage.py``) is ignored too, with all that it
+says about this member, and the side that cannot have a majority stops. A lost or outdated log is a
+prefix of the group's history and has not diverged, so there one peer's word stops the member.
 """
 
 import logging
@@ -20,6 +24,7 @@ from kube_actors.store.group.incarnation import LOST, Incarnation, is_restored
 from kube_actors.store.group.membership import Membership
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
 from kube_actors.store.group.replica import Replica
+from kube_actors.store.state import Lineage, have_diverged
 
 logger = logging.getLogger(__name__)
 
@@ -29,6 +34,12 @@ HELD_MAX = 256
 _DIFFERENT_DISK = (
     "store/{} knows {} by a different disk: this disk is a copy, or another cluster's; put the "
     "right directory back, or run `kube-actors store rebuild` with this one"
+)
+_DIVERGED = (
+    "{} cannot have a majority without {}, whose history differs: this disk is from another "
+    "restore, a copy, or another cluster; put the right directory back, or save its data with "
+    "`kube-actors store snapshot save FILE --data-dir DIR` and then run "
+    "`kube-actors store rebuild` with this one only"
 )
 _LATER_RUN_KNOWN = (
     "store/{} has heard from a later run of {}: this disk is an outdated copy, or a second copy "
@@ -71,6 +82,13 @@ class PeerHandshakes:
         """The peers that reject this member's disk, while it knows them by other disks too."""
         self._verified_peers: dict[Address, int] = {}
         """Member IDs by address of the peers that replied to a greeting of this run."""
+        self._lineage = replica.applied.state.sessions.lineage
+        self._peer_lineages: dict[Address, Lineage] = {}
+        self._diverged: list[Address] = []
+        """The peers whose last reply showed a history that has diverged from this member's."""
+        self._recovered_commit = replica.raft.commit_index
+        self._postponed: dict[tuple[Address, type], tuple[Delivery, Greeting | Greeted]] = {}
+        """Handshakes that wait until the log is replayed, because the lineage is incomplete."""
         self._last_greeted_tick: dict[Address, int] = {}
         """The tick at which each unverified sender was last greeted."""
         self._held_messages: deque[Delivery] = deque(maxlen=HELD_MAX)
@@ -78,9 +96,16 @@ class PeerHandshakes:
         """True until a first election: the first voter may campaign without waiting."""
 
     def follow_config(self) -> None:
-        """Update the list of peers and their addresses if the Raft configuration has changed."""
+        """Update the peers if the Raft configuration or the applied history has changed."""
         if self._replica.raft.config_state is not self._config:
             self.refresh()
+        if self._replica.applied.state.sessions.lineage is not self._lineage:
+            # A member that has just been restored fits any history, until it follows one.
+            self._compare_lineages()
+        if self._postponed and self._replica.applied.index >= self._recovered_commit:
+            postponed, self._postponed = self._postponed, {}
+            for delivery, message in postponed.values():
+                self.accept(delivery, message)
 
     def refresh(self) -> None:
         """Update peers and addresses from the newest configuration in the log."""
@@ -101,7 +126,7 @@ class PeerHandshakes:
         source = delivery.source
         if source in self._verified_peers and self._incarnation.begun:
             return False
-        if source not in self._foreign:
+        if source not in self._foreign and source not in self._diverged:
             self._held_messages.append(delivery)
             self._request_handshake(source)
         return True
@@ -124,8 +149,12 @@ class PeerHandshakes:
         """Handle a peer's handshake request (``Greeting``) or reply (``Greeted``)."""
         if self._check_foreign(delivery.source, message.group):
             return
-        self._addresses.record_source(message.member, delivery.source)
-        self._peers.record_handshake(message.member, message.leader)
+        if delivery.source not in self._diverged:
+            self._addresses.record_source(message.member, delivery.source)
+            self._peers.record_handshake(message.member, message.leader)
+        if self._replica.applied.index < self._recovered_commit:
+            self._postponed[delivery.source, type(message)] = (delivery, message)
+            return
         if isinstance(message, Greeting):
             self._reply(delivery.source, message)
             self._request_handshake(delivery.source)
@@ -138,6 +167,11 @@ class PeerHandshakes:
         incarnation = self._incarnation
         address = self._replica.actor.address
         raft = self._replica.raft
+        if self._peer_lineages.get(source) != reply.lineage:
+            self._peer_lineages[source] = reply.lineage
+            self._compare_lineages()
+        if source in self._diverged:
+            return
         if self._is_outvoted(reply):
             self._verified_peers.pop(source, None)
         elif reply.removed:
@@ -158,6 +192,27 @@ class PeerHandshakes:
             incarnation.record_confirmation(reply.member, reply.incarnation)
             if incarnation.begun:
                 self.release()
+
+    def _compare_lineages(self) -> None:
+        """Ignore the peers that have another history, and stop if the rest are no majority."""
+        address = self._replica.actor.address
+        self._lineage = self._replica.applied.state.sessions.lineage
+        before = self._diverged
+        self._diverged = [
+            peer
+            for peer, lineage in self._peer_lineages.items()
+            if have_diverged(self._lineage, lineage)
+        ]
+        if not self._diverged:
+            return
+        for peer in self._diverged:
+            self._verified_peers.pop(peer, None)
+            if peer not in before:
+                logger.warning("%s ignores %s, whose history differs from its own", address, peer)
+        voters = self._replica.raft.config_state.voters
+        rest = [voter for voter in voters if self._addresses.address(voter) not in self._diverged]
+        if not is_majority(len(rest), len(voters)):
+            self._fail(ForeignDisk(_DIVERGED.format(address, ", ".join(sorted(self._diverged)))))
 
     def _is_outvoted(self, reply: Greeted) -> bool:
         """Check whether a peer that rejects this member is itself on another cluster's disk.
@@ -203,6 +258,7 @@ class PeerHandshakes:
             lived=state.sessions.incarnation(member_id),
             removed=removed,
             acknowledged=replica.raft.match_index(member_id),
+            lineage=state.sessions.lineage,
         )
         replica.actor.tell(source, reply)
 

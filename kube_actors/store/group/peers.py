@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from kube_actors.actor import message
 from kube_actors.raft import MAJORITY, ConfigState, QuorumSystem, quorum_of
-from kube_actors.store.state import all_members
+from kube_actors.store.state import Runs, all_members
 
 
 @message("store.greeting")
@@ -44,6 +44,7 @@ class Greeted:
         removed: The group has removed the asker.
         acknowledged: The highest index that the asker acknowledged in ``term``; 0 from a
             non-leader.
+        lineage: The runs that have written to the responder's history.
     """
 
     member: int
@@ -57,6 +58,7 @@ class Greeted:
     lived: int = 0
     removed: bool = False
     acknowledged: int = 0
+    lineage: tuple[Runs, ...] = ()
 
 
 class Peers:

@@ -6,7 +6,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob, DeadlineExceeded, Delivery, Overloaded
 from kube_actors.store.backup import encode_saved
-from kube_actors.store.disk import StateSnapshot
+from kube_actors.store.disk import DiskError, StateSnapshot
 from kube_actors.store.group import (
     AddressBook,
     CorruptionCheck,
@@ -26,6 +26,7 @@ from kube_actors.store.messages import (
     MemberStarted,
     MemberStatus,
     NoQuorum,
+    OutcomeUnknown,
     Proposal,
     SnapshotPart,
 )
@@ -100,7 +101,12 @@ class Maintenance:
             self._replica.spawn(send_snapshot, self._replica, self._writer.freeze, delivery)
 
     async def _defragment(self, delivery: Delivery) -> None:
-        await self._writer.save_snapshot_now()
+        try:
+            await self._writer.save_snapshot_now()
+        except DiskError as error:
+            # The error stops the member, and the client would learn only that.
+            delivery.fail(OutcomeUnknown(f"{self._replica.actor.address}: {error}"))
+            raise
         await run_cooperatively(self._replica.applied.state.keyspace.trimming())
         delivery.reply(self._status())
 

@@ -36,6 +36,7 @@ from kube_actors.store.messages import (
     Request,
     Token,
     Txn,
+    UpdateMember,
     Watch,
 )
 from kube_actors.store.state import check_grant, check_range, check_txn, check_watch, grows
@@ -104,6 +105,8 @@ class Requests:
                 check_grant(request)
                 lease = request.id or self._replica.actor.random.getrandbits(62) + 1
                 request = LeaseGrant(max(request.ttl_s, config.lease_ttl_min_s), lease)
+            elif isinstance(request, UpdateMember):
+                self._replica.applied.state.roster.check_name(request)
             self._check_quorum()
             self._check_write(request)
         except ActorError as error:

@@ -24,6 +24,7 @@ from kube_actors.store.state.incremental import (
 )
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
+from kube_actors.store.state.lineage import Lineage, Runs, descends, have_diverged, share_a_run
 from kube_actors.store.state.ranges import merge_pages, next_page_request, read_page, read_range
 from kube_actors.store.state.replicated import Applied, State
 from kube_actors.store.state.roster import (
@@ -34,6 +35,7 @@ from kube_actors.store.state.roster import (
     change_of,
     encode_change,
 )
+from kube_actors.store.state.sessions import Sessions
 from kube_actors.store.state.validation import check_grant, check_range, check_txn, check_watch
 
 __all__ = [
@@ -45,8 +47,11 @@ __all__ = [
     "FrozenState",
     "Keyspace",
     "Leases",
+    "Lineage",
     "Roster",
     "RosterChange",
+    "Runs",
+    "Sessions",
     "State",
     "Steps",
     "all_members",
@@ -58,10 +63,12 @@ __all__ = [
     "check_watch",
     "decode_state",
     "decoding",
+    "descends",
     "encode_change",
     "encode_state",
     "gc_disabled",
     "grows",
+    "have_diverged",
     "merge_pages",
     "next_page_request",
     "read_page",
@@ -69,4 +76,5 @@ __all__ = [
     "run",
     "run_cooperatively",
     "run_step",
+    "share_a_run",
 ]

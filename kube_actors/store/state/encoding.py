@@ -20,7 +20,9 @@ _LEASE = struct.Struct("<qQQ")
 _LEASE_V1 = struct.Struct("<qQ")
 _SESSION = struct.Struct("<QQQI")
 _COUNT = struct.Struct("<I")
-_MAGIC = b"kaS\x02"
+_MAGIC = b"kaS\x03"
+_MAGIC_V2 = b"kaS\x02"
+"""Magic of format version 2, whose sessions do not list earlier runs."""
 _MAGIC_V1 = b"kaS\x01"
 """Magic of format version 1, which has no roster and is decoded with an empty one."""
 BLOCK_BYTES = 1 << 20
@@ -44,7 +46,7 @@ def check_state_format(data: bytes) -> None:
     if magic[:-1] == _MAGIC[:-1] and magic > _MAGIC:
         reason = f"state format version {magic[-1]}; this release reads up to {_MAGIC[-1]}"
         raise BadSnapshot(reason, newer=True)
-    if len(magic) == len(_MAGIC) and magic not in (_MAGIC, _MAGIC_V1):
+    if len(magic) == len(_MAGIC) and magic not in (_MAGIC, _MAGIC_V2, _MAGIC_V1):
         raise BadSnapshot(f"unknown format {magic!r}")
 
 
@@ -118,6 +120,8 @@ def encode_state(state: FrozenState) -> Iterator[bytes]:
         count = len(session.applied)
         parts.append(_SESSION.pack(session.member, session.incarnation, session.floor, count))
         parts.append(struct.pack(f"<{count}Q", *session.applied))
+        runs = len(session.earlier)
+        parts.append(struct.pack(f"<I{runs}Q", runs, *session.earlier))
     for first in range(0, len(keyspace.changes), BLOCK_PARTS):
         counts = [len(kvs) for kvs in keyspace.changes[first : first + BLOCK_PARTS]]
         parts.append(struct.pack(f"<{len(counts)}I", *counts))
@@ -167,13 +171,13 @@ def decoding(data: bytes) -> Steps[FrozenState]:
         base_count,
         revision_count,
     ) = reader.unpack(_HEADER)
-    full_page = reader.page() if magic == _MAGIC else GuardedPage(RosterPage(), Access())
+    full_page = reader.page() if magic != _MAGIC_V1 else GuardedPage(RosterPage(), Access())
     page = full_page.roster
-    lease_layout = _LEASE if magic == _MAGIC else _LEASE_V1
+    lease_layout = _LEASE if magic != _MAGIC_V1 else _LEASE_V1
     frozen_leases = tuple(
         FrozenLease(*reader.unpack(lease_layout)) for _ in reader.checked_range(lease_count)
     )
-    frozen_sessions = tuple(reader.session() for _ in reader.checked_range(session_count))
+    frozen_sessions = tuple(reader.session(magic) for _ in reader.checked_range(session_count))
     counts = reader.numbers("I", revision_count)
     frozen_base: list[KeyValue] = []
     frozen_changes: list[tuple[KeyValue, ...]] = []
@@ -263,10 +267,11 @@ class _Reader:
             raise BadSnapshot(f"a {type(page).__name__} at {start} where the roster should be")
         return page
 
-    def session(self) -> FrozenSession:
+    def session(self, magic: bytes) -> FrozenSession:
         member, incarnation, floor, count = self.unpack(_SESSION)
         applied = self.numbers("Q", count)
-        return FrozenSession(member, incarnation, floor, applied)
+        earlier = self.numbers("Q", *self.unpack(_COUNT)) if magic == _MAGIC else ()
+        return FrozenSession(member, incarnation, floor, applied, earlier)
 
     def key_value(self) -> KeyValue:
         """Read one version of a key and advance ``offset``. Raises BadSnapshot if truncated."""

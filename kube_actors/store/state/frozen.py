@@ -8,6 +8,7 @@ from attrs import field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.store.messages import Access, Alarm, KeyValue
+from kube_actors.store.state.lineage import Lineage, Runs
 from kube_actors.store.state.roster import FrozenRoster
 
 
@@ -41,12 +42,14 @@ class FrozenSession:
 
     ``incarnation`` identifies the member's run. ``applied`` lists the sequence numbers of its
     applied requests. Numbers below ``floor`` are no longer tracked, and are rejected.
+    ``earlier`` lists the member's runs before this one, as in ``Runs``.
     """
 
     member: int
     incarnation: int
     floor: int
     applied: tuple[int, ...]
+    earlier: tuple[int, ...] = ()
 
 
 @frozen
@@ -59,3 +62,8 @@ class FrozenState:
     roster: FrozenRoster = field(factory=FrozenRoster)
     alarms: tuple[Alarm, ...] = ()
     access: Access = field(factory=Access)
+
+    @property
+    def lineage(self) -> Lineage:
+        """The runs of the members that have written to this state."""
+        return tuple(Runs(one.member, (*one.earlier, one.incarnation)) for one in self.sessions)

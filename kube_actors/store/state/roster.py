@@ -19,6 +19,7 @@ from kube_actors.store.messages import (
     MemberRemoved,
     MemberRestarted,
     Members,
+    MembershipRefused,
     UpdateMember,
 )
 
@@ -146,6 +147,15 @@ class Roster:
         self.started = {
             member: incarnation for member, incarnation in self.started.items() if member in members
         }
+
+    def check_name(self, request: UpdateMember) -> None:
+        """Raise MembershipRefused if an update would give a member the name of another.
+
+        ``update`` cannot check this, because it must replay older logs with the same result.
+        """
+        holders = [info.id for info in self._infos.values() if info.name == request.name]
+        if request.name and holders and request.id not in holders:
+            raise MembershipRefused(f"member {holders[0]} is called {request.name!r} already")
 
     def update(self, request: UpdateMember) -> Members:
         """Update a member's name and URLs. Raises MemberNotFound."""

@@ -9,13 +9,15 @@ nothing waits for them, and their clients were told that the outcome is unknown.
 from collections.abc import Iterable
 
 from kube_actors.store.state.frozen import FrozenSession
+from kube_actors.store.state.lineage import RUNS_KEPT, Lineage, Runs
 
 
 class _Session:
-    __slots__ = ("applied", "floor", "incarnation")
+    __slots__ = ("applied", "earlier", "floor", "incarnation")
 
-    def __init__(self, incarnation: int) -> None:
+    def __init__(self, incarnation: int, earlier: tuple[int, ...]) -> None:
         self.incarnation = incarnation
+        self.earlier = earlier
         self.floor = 0
         self.applied: set[int] = set()
 
@@ -25,12 +27,22 @@ class Sessions:
 
     def __init__(self) -> None:
         self._sessions: dict[int, _Session] = {}
+        self.lineage: Lineage = ()
+        """The runs that have had a request applied. The tuple is replaced when one is added."""
+
+    def _update_lineage(self) -> None:
+        self.lineage = tuple(
+            Runs(member, (*session.earlier, session.incarnation))
+            for member, session in sorted(self._sessions.items())
+        )
 
     def admit(self, member: int, incarnation: int, sequence: int, floor: int) -> bool:
         """Record a request as applied and return whether it is new."""
         session = self._sessions.get(member)
         if session is None or incarnation > session.incarnation:
-            session = self._sessions[member] = _Session(incarnation)
+            earlier = (0,) if session is None else (*session.earlier, session.incarnation)
+            session = self._sessions[member] = _Session(incarnation, earlier[-RUNS_KEPT:])
+            self._update_lineage()
         applied, old_floor = session.applied, session.floor
         if incarnation < session.incarnation or sequence < old_floor or sequence in applied:
             return False
@@ -61,7 +73,11 @@ class Sessions:
         """Return an immutable copy of the request deduplication state, for a snapshot."""
         return tuple(
             FrozenSession(
-                member, session.incarnation, session.floor, tuple(sorted(session.applied))
+                member,
+                session.incarnation,
+                session.floor,
+                tuple(sorted(session.applied)),
+                session.earlier,
             )
             for member, session in sorted(self._sessions.items())
         )
@@ -71,7 +87,10 @@ class Sessions:
         """Rebuild the request deduplication state from a snapshot."""
         self = cls()
         for frozen_session in frozen:
-            session = self._sessions[frozen_session.member] = _Session(frozen_session.incarnation)
+            session = self._sessions[frozen_session.member] = _Session(
+                frozen_session.incarnation, frozen_session.earlier
+            )
             session.floor = frozen_session.floor
             session.applied = set(frozen_session.applied)
+        self._update_lineage()
         return self
