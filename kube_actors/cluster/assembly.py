@@ -40,6 +40,7 @@ from kube_actors.cluster.config import (
     NodeSpec,
 )
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
+from kube_actors.cluster.data_layout import check_store_layout
 from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
@@ -63,7 +64,6 @@ from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.cluster.store_layout import check_store_layout
 from kube_actors.invariants import Livelock, Violation
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage

@@ -16,10 +16,10 @@ from kube_actors.admin_api import MasterState, NodeState
 from kube_actors.api import Object, StatusError
 from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
+from kube_actors.cluster.data_layout import LOST_MAJORITY
 from kube_actors.cluster.faults import Faults, cached, most_stores_failed
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
-from kube_actors.cluster.store_layout import LOST_MAJORITY
 
 READY_POLL_S = 0.02
 _LIST_S = 1.0

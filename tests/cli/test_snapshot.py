@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 import kube_actors
 from kube_actors.cli.command import main
-from kube_actors.cluster.store_layout import check_store_layout
+from kube_actors.cluster.data_layout import check_store_layout
 from kube_actors.store import DeleteRange, FileDisk, Range, Txn, decode_saved
 from tests.cluster.test_store_safety import at, bare
 from tests.store.groups import open_group, put, write_until_it_works

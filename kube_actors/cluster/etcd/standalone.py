@@ -23,6 +23,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
+from kube_actors.cluster.data_layout import LOST_MAJORITY, check_store_layout
 from kube_actors.cluster.directory import cluster_directory, read_stored_number, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.etcd.address import EtcdListen
@@ -32,7 +33,6 @@ from kube_actors.cluster.keys import cluster_number, keys_for
 from kube_actors.cluster.lifecycle import Lifecycle
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
-from kube_actors.cluster.store_layout import LOST_MAJORITY, check_store_layout
 from kube_actors.serialization import expand_home
 from kube_actors.store import MemberConfig, StoreClient, member_address
 from kube_actors.store.messages import ListMembers

@@ -53,6 +53,7 @@ from kube_actors.cluster.config import (
     master_count_error,
 )
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
+from kube_actors.cluster.data_layout import check_store_layout
 from kube_actors.cluster.directory import (
     DataDirectoryError,
     cluster_directory,
@@ -74,7 +75,6 @@ from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.processes.store_errors import read_store_errors, serve_store_error
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.cluster.store_layout import check_store_layout
 from kube_actors.faults import Pause
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.serialization import make_private_directory
