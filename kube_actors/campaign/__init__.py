@@ -12,6 +12,12 @@ from kube_actors._base.lazy import lazy_exports
 if TYPE_CHECKING:
     from kube_actors.campaign.checks import Check, check_failure, find_unknown_name, read_checks
     from kube_actors.campaign.corpus import Corpus, State
+    from kube_actors.campaign.exemptions import (
+        Exempted,
+        Exemption,
+        describe_exemptions,
+        exemptions_to_data,
+    )
     from kube_actors.campaign.finding import Finding, describe_exception
     from kube_actors.campaign.logs import captured_logs
     from kube_actors.campaign.recording import Recording, RecordingError
@@ -27,6 +33,8 @@ __all__ = [
     "Budget",
     "Check",
     "Corpus",
+    "Exempted",
+    "Exemption",
     "Finding",
     "Limit",
     "Lost",
@@ -40,6 +48,8 @@ __all__ = [
     "captured_logs",
     "check_failure",
     "describe_exception",
+    "describe_exemptions",
+    "exemptions_to_data",
     "find_unknown_name",
     "minimize",
     "parse_seeds",

@@ -1,0 +1,46 @@
+"""Exemptions: the named reasons for which something that a run saw is not a finding."""
+
+from collections.abc import Iterable
+from typing import Any, Final, NamedTuple
+
+_SUBJECTS_MAX: Final = 3
+
+
+class Exemption(NamedTuple):
+    """A row in a bug finder's table of exemptions. Each rests on an event that the run recorded."""
+
+    name: str
+    reason: str
+
+
+class Exempted(NamedTuple):
+    """One use of an exemption. ``subject`` is what it was needed for, such as a field or a pod."""
+
+    exemption: Exemption
+    subject: str
+
+
+def _subjects(used: Iterable[Exempted]) -> dict[Exemption, list[str]]:
+    grouped: dict[Exemption, list[str]] = {}
+    for exemption, subject in sorted(set(used)):
+        grouped.setdefault(exemption, []).append(subject)
+    return grouped
+
+
+def describe_exemptions(used: Iterable[Exempted]) -> str:
+    """Return one line with each exemption that was used and its first subjects, or ""."""
+    parts = []
+    for exemption, subjects in _subjects(used).items():
+        listed = ", ".join(subjects[:_SUBJECTS_MAX])
+        if len(subjects) > _SUBJECTS_MAX:
+            listed += f" and {len(subjects) - _SUBJECTS_MAX:,} more"
+        parts.append(f"{exemption.name} ({listed})")
+    return f"exempted: {'; '.join(parts)}" if parts else ""
+
+
+def exemptions_to_data(used: Iterable[Exempted]) -> list[dict[str, Any]]:
+    """Return each exemption that was used as JSON data, with its reason and all its subjects."""
+    return [
+        {"name": exemption.name, "reason": exemption.reason, "subjects": subjects}
+        for exemption, subjects in _subjects(used).items()
+    ]
