@@ -29,8 +29,11 @@ from attrs import evolve
 
 from benchmarks.harness.report import Row, median, publish
 from kube_actors import faults
-from kube_actors.chaos import Plan, Result, read_requests
-from kube_actors.chaos.runner import ChaosRun
+from kube_actors.chaos import Plan, read_requests
+from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.run import ChaosRun
+from kube_actors.chaos.search import conclude
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.client import read_manifest
 from kube_actors.host import skipping_obstacle, skipping_status
@@ -71,7 +74,7 @@ class NodeKill(ChaosRun):
         self._plan, self.began_s = evolve(self._plan, schedule=schedule), machine_s()
         await super().disturb()
 
-    def outcome(self) -> Result:
+    def outcome(self) -> Record:
         self.speed = self.now_s / (machine_s() - self.began_s)
         return super().outcome()
 
@@ -80,9 +83,9 @@ def kill_node(skip_idle: bool, kill_s: float, excluded: Sequence[str]) -> Measur
     plan = evolve(make_plan(skip_idle=skip_idle), excluded=excluded)
     if kill_s < KILL_S:  # A smoke run needs no replicated store.
         plan = evolve(plan, masters=1)
-    began_s, run = time.monotonic(), NodeKill(plan, 0)
+    began_s, run = time.monotonic(), NodeKill(plan, 0, reads_left_s)
     run.kill_s = kill_s
-    result = run.execute()
+    result = conclude(plan, run.execute())
     if result.violation:
         sys.exit(f"the fixed application failed: {result.violation}")
     outage_s = max(traffic.outage_s for traffic in result.traffic.values())
@@ -124,9 +127,10 @@ class QuietHour(ChaosRun):
 
 def run_quietly(seed: int) -> Counter[str]:
     rate = 0.1 if seed % 10 else 1.0
-    run = QuietHour(evolve(make_plan(skip_idle=True), schedule=faults.Schedule(), rate=rate), seed)
+    plan = evolve(make_plan(skip_idle=True), schedule=faults.Schedule(), rate=rate)
+    run = QuietHour(plan, seed, reads_left_s)
     began_s = time.monotonic()
-    result = run.execute()
+    result = conclude(plan, run.execute())
     if result.violation:
         sys.exit(f"the fixed application failed: {result.violation}")
     run.trouble["failed requests"] += sum(traffic.failed for traffic in result.traffic.values())

@@ -24,13 +24,16 @@ from random import Random
 from typing import Any, NamedTuple
 
 import anyio
-from attrs import Factory, define
+from attrs import frozen
 
 from benchmarks.harness.report import Row, publish
 from kube_actors import faults
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos import Limits, Plan, Probe, Result
-from kube_actors.chaos.runner import ChaosRun
+from kube_actors.chaos.judge import reads_left_s
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.run import ChaosRun
+from kube_actors.chaos.search import conclude
 from kube_actors.cluster import Timings
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerState
@@ -130,20 +133,20 @@ def draw_case(seed: int, *, real: bool) -> Case:
     return Case(plan, listen_s)
 
 
-@define
-class Recorded(Result):
-    longest_s: dict[str, float] = Factory(dict)
+@frozen
+class Recorded:
+    record: Record
+    longest_s: dict[str, float]
 
 
 class RecordedRun(ChaosRun):
     """A run beside which each Service's longest outage is recorded in ``longest_s``."""
 
     def __init__(self, case: Case, seed: int) -> None:
-        super().__init__(case.plan, seed, may_miss=True)
+        super().__init__(case.plan, seed, reads_left_s)
         self.listen_s, self.longest_s = case.listen_s, dict.fromkeys(case.listen_s, 0.0)
         self.down_since_s: dict[str, float] = {}
-        self.verdict: Result | None = None
-        self._result = Recorded(seed, longest_s=self.longest_s)
+        self.at_recovery: Record | None = None
 
     async def disturb(self) -> None:
         self._plan = self.checkpoint() or self._plan
@@ -152,13 +155,13 @@ class RecordedRun(ChaosRun):
 
     async def recover(self) -> None:
         await super().recover()
-        self.verdict, end_s = super().outcome(), self.now_s + TAIL_S_MAX
+        self.at_recovery, end_s = super().outcome(), self.now_s + TAIL_S_MAX
         await anyio.sleep(TAIL_S)
         while self.down_since_s and self.now_s < end_s:
             await anyio.sleep(1)
 
-    def outcome(self) -> Result:
-        return self.verdict or super().outcome()
+    def outcome(self) -> Any:
+        return Recorded(self.at_recovery or super().outcome(), self.longest_s)
 
     async def record(self) -> None:
         while True:
@@ -206,20 +209,21 @@ def judge(seeds: Iterable[int], *, real: bool = False) -> Counter[str]:
         points = (0,) if len(cases) > 1 else ()
         with Forks(partial(RecordedRun, cases[min(cases)], shared), points) as forks:
             for seed, case in cases.items():
-                result = forks.fork(case.plan) or RecordedRun(case, shared).execute()
-                assert isinstance(result, Recorded)
-                totals.update(compare(seed, case, result))
+                run = forks.fork(case.plan) or RecordedRun(case, shared).execute()
+                assert isinstance(run, Recorded)
+                result = conclude(case.plan, run.record, may_miss=True)
+                totals.update(compare(seed, case, result, run.longest_s))
     return totals
 
 
-def compare(seed: int, case: Case, result: Recorded) -> Counter[str]:
+def compare(seed: int, case: Case, result: Result, longest_s: dict[str, float]) -> Counter[str]:
     plan, limit_s = case.plan, case.plan.limits.outage_s or 0
     slack_s = Timings().endpoint_lag_s + 1 / (plan.rate or 1) + SAMPLE_S
     measured_s = dict.fromkeys(case.listen_s, 0.0)
     for subject, traffic in result.traffic.items():
         measured_s[subject.split("/")[2].partition(":")[0]] = traffic.outage_s
-    excess_s = [result.longest_s[name] - measured_s[name] for name in measured_s]
-    worst_s, found = max(result.longest_s.values()), result.violation
+    excess_s = [longest_s[name] - measured_s[name] for name in measured_s]
+    worst_s, found = max(longest_s.values()), result.violation
     counts = {
         "cases": True,
         "cases over their limit": worst_s > limit_s,
@@ -232,7 +236,7 @@ def compare(seed: int, case: Case, result: Recorded) -> Counter[str]:
     print(
         seed,
         limit_s,
-        result.longest_s,
+        longest_s,
         measured_s,
         *odd,
         found and found.invariant,

@@ -4,19 +4,35 @@
 minimizes the faults of a failure. ``run_sweep`` tries each single fault. ``worst_rows`` says what
 the runs cost each Service, and ``try_remedies`` whether the proposed patches help.
 With ``read_requests``, a run also checks that each acknowledged write was applied exactly once.
+A test has four stages, ``plan``, ``run``, ``judge`` and ``report``, which ``search`` connects.
 """
 
-from kube_actors.chaos.campaign import run_seeds, run_sweep, try_remedies
-from kube_actors.chaos.chaos_mesh import read_faults
-from kube_actors.chaos.checks import require_checked
-from kube_actors.chaos.plan import Limits, Plan, Probe
-from kube_actors.chaos.report import finding_of, total_evidence, write_report
-from kube_actors.chaos.requests_file import read_requests
-from kube_actors.chaos.result import Result
-from kube_actors.chaos.seeds import Interrupted, run_once, run_seed
-from kube_actors.chaos.summary import HEAD, headline, outages, table
-from kube_actors.chaos.unused_input import unused_faults
-from kube_actors.chaos.verdict import Row, remarks, worst_rows
+from kube_actors.chaos.plan import Limits, Plan, Probe, read_faults, read_requests
+from kube_actors.chaos.report import (
+    HEAD,
+    Result,
+    Row,
+    exemptions_of,
+    finding_of,
+    headline,
+    outages,
+    remarks,
+    require_checked,
+    run_notes,
+    table,
+    total_evidence,
+    unused_faults,
+    worst_rows,
+    write_report,
+)
+from kube_actors.chaos.search import (
+    Interrupted,
+    run_once,
+    run_seed,
+    run_seeds,
+    run_sweep,
+    try_remedies,
+)
 
 __all__ = [
     "HEAD",
@@ -26,6 +42,7 @@ __all__ = [
     "Probe",
     "Result",
     "Row",
+    "exemptions_of",
     "finding_of",
     "headline",
     "outages",
@@ -33,6 +50,7 @@ __all__ = [
     "read_requests",
     "remarks",
     "require_checked",
+    "run_notes",
     "run_once",
     "run_seed",
     "run_seeds",

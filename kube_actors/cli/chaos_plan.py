@@ -1,6 +1,6 @@
 """The options of ``chaos run`` that describe the test, and the ``Plan`` that they make."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -34,6 +34,10 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         "Run real pods, and jump over the time in which all wait [default: if --images needs it].",
         {"default": None},
     ),
+    "--no-jumps": (
+        "Keep the set-up of skipped time, but wait in real time, to check a result.",
+        {"is_flag": True},
+    ),
     "--pod-network": (
         "For real pods, namespaces lets network faults reach their traffic [default: namespaces "
         "on skipped time, else loopback].",
@@ -66,13 +70,13 @@ def plan_options(command: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
-def plan_words(options: dict[str, Any]) -> list[str]:
-    """Return the arguments that give the same plan, but for its faults."""
+def plan_words(options: dict[str, Any], without: Collection[str] = ()) -> list[str]:
+    """Return the arguments of the same plan, but for its faults and the flags ``without``."""
     chosen = options["chosen_flags"]
     words = ["--no-skip-idle"] * (options["skip_idle"] is False)
     for flag in (flags.split()[-1] for flags in _OPTIONS):
         name = flag[2:].replace("-", "_")
-        if name != "schedule" and "/" not in flag and flag not in chosen and is_given(name):
+        if flag not in ("--schedule", *chosen, *without) and "/" not in flag and is_given(name):
             for value in options[name] if isinstance(options[name], tuple) else [options[name]]:
                 words += [flag] if value is True else [flag, str(value)]
     return [*words, *chosen]
@@ -98,12 +102,13 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
             f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second, got {options['rate']}"
         )
     files, namespace = options["schedule"], options["namespace"]
+    warnings: list[str] = []
     schedule = chaos.read_faults(
-        files,
-        duration_s=options["duration"],
-        namespace=namespace,
-        warn=lambda text: echo(f"warning: {text}", err=True),
+        files, duration_s=options["duration"], namespace=namespace, warn=warnings.append
     )
+    echo(*(f"warning: {text}" for text in warnings), err=True)
+    if warnings and not schedule.entries:
+        raise ValueError("--schedule: every experiment is left out, so no fault would be injected")
     plan = chaos.Plan(
         _read_manifests(options),
         always=operators.read_checks(options["always"]),
@@ -122,6 +127,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         requests=options["requests"] and chaos.read_requests(options["requests"], namespace),
         model=options["model"] or "",
         excluded=options["exclude"],
+        jumps=not options["no_jumps"],
     )
     return choose_pods(plan, options)
 
@@ -164,8 +170,12 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         raise ValueError(
             "--pod-network needs --real-time or --skip-idle: simulated pods have their own network"
         )
+    if options["no_jumps"] and "--skip-idle" not in choice.flags:
+        raise ValueError("--no-jumps checks a result of skipped time: add --skip-idle")
     options["chosen_flags"] = choice.flags
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
+    if options["no_jumps"] and choice.time == "skipped":
+        choice = evolve(choice, notes=(*choice.notes, "--no-jumps: all waiting is in real time"))
     echo(*pod_programs.explain_choice(usages, choice, runtimes, **paths), err=True)
     unused = [] if need else pod_programs.unused_entries(usages, images)
     echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)

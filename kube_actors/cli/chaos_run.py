@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 _LOG_COLUMNS = 180
 _COLUMN_MIN = 12
+_LIMIT_FLAGS = ("--always", "--max-outage", "--max-errors", "--max-drain")
 _PLAIN_NAMES = {"-", "base", "chart", "deploy", "helm", "k8s", "kubernetes", "manifests"}
 
 
@@ -135,6 +136,9 @@ class _Test:
             self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
         if not any(result.violation for result in self.results):
             chaos.require_checked(plan.limits, self.results)
+            has_injected = any(result.injected for result in self.results)
+            if plan.schedule is None and not (has_injected or campaign.interrupted):
+                raise ValueError("no fault was injected: raise --duration, or widen --fault")
         if not is_broken:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)
@@ -183,18 +187,17 @@ class _Test:
         self._print(result)
 
     def _print(self, result: "Result") -> None:
-        from kube_actors.chaos import outages
+        from kube_actors.chaos import finding_of, outages, run_notes
 
         found, count = result.violation, len(result.injected)
         extent = f" after {count} fault{'s' * (count != 1)} in {result.end_s:.0f} s"
         verdict = "FAILED" if found else "recovered" if result.group and count else "passed"
         echo(f"{result.name}: {verdict}{'' if result.group else extent}")
-        echo(*(f"  not injected: {text}" for text in result.skipped))
+        echo(*(f"  {text}" for text in run_notes(result)))
         if found:
             replay = self.replays[result.name] = self._replay(result)
             echo_report(found)
-            echo(*(f"  {entry}" for entry in result.schedule.entries))
-            echo(*filter(None, [result.recurrence]), f"replay: {replay}")
+            echo(*finding_of(result, replay).details, f"replay: {replay}")
         if down := outages(result):
             echo(f"  down: {', '.join(down)}")
 
@@ -202,7 +205,9 @@ class _Test:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
         from kube_actors.serialization import output_kinds, write_attachment
 
-        words = ["kube-actors", "chaos", "run", *plan_words(self._options)]
+        # They did not apply to such a run, and would fail its replay for another reason.
+        unused = _LIMIT_FLAGS if result.is_preparation else ()
+        words = ["kube-actors", "chaos", "run", *plan_words(self._options, unused)]
         words += ["--seed", str(result.seed), "--no-shrink", "--no-remedies"]
         text = result.schedule.to_text()
         if self._campaign.report is None:
@@ -231,6 +236,7 @@ class _Test:
     def conclude(self) -> bool:
         """Print the verdict, and return whether every run passed."""
         from kube_actors import chaos
+        from kube_actors.campaign import describe_exemptions, exemptions_to_data
 
         results, rows = self.results, self.rows or chaos.worst_rows(self.results)
         headline, _ = chaos.headline(results, rows, is_complete=self._is_complete)
@@ -239,6 +245,8 @@ class _Test:
             width = shutil.get_terminal_size().columns if is_terminal() else _LOG_COLUMNS
             echo("", *_aligned([chaos.HEAD, *chaos.table(rows)], width), "")
         echo(*(remarks := chaos.remarks(results, rows)))
+        exempted = chaos.exemptions_of(results)
+        echo(*filter(None, [describe_exemptions(exempted)]))
         for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
             if runs := [result for result in results if bool(result.group) == is_sweep]:
                 passed = [run for run in runs if not run.violation]
@@ -253,6 +261,7 @@ class _Test:
             runs=len(results),
             verdict=[row.to_data() for row in rows],
             remarks=remarks,
+            exemptions=exemptions_to_data(exempted),
             headline=headline,
             unmeasured={k: text for run in results for k, text in run.unmeasured.items()},
         )

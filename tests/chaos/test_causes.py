@@ -5,16 +5,25 @@ import math
 import pytest
 
 from kube_actors import chaos, faults
-from kube_actors.chaos import remedies
-from kube_actors.chaos.application import READY, STARTING, Application, PodState, Webhook, Workload
-from kube_actors.chaos.attribution import label, needed_faults
-from kube_actors.chaos.diagnosis import diagnose
-from kube_actors.chaos.experiments import sweep
-from kube_actors.chaos.hazards import find_hazards
-from kube_actors.chaos.moves import kills_after_moves
-from kube_actors.chaos.obstacles import explain
-from kube_actors.chaos.result import Hit, Holdup, Result
-from kube_actors.chaos.signals import Signal, read_signals
+from kube_actors.chaos.plan.application import (
+    READY,
+    STARTING,
+    Application,
+    PodState,
+    Webhook,
+    Workload,
+)
+from kube_actors.chaos.plan.experiments import sweep
+from kube_actors.chaos.record.events import Hit, Holdup
+from kube_actors.chaos.record.traffic import Failure, Traffic
+from kube_actors.chaos.report.causes import remedies
+from kube_actors.chaos.report.causes.attribution import label, needed_faults
+from kube_actors.chaos.report.causes.diagnosis import diagnose
+from kube_actors.chaos.report.causes.hazards import find_hazards
+from kube_actors.chaos.report.causes.obstacles import explain, obstacles_of
+from kube_actors.chaos.report.causes.signals import read_signals
+from kube_actors.chaos.report.result import Result, Signal
+from kube_actors.chaos.search.moves import kills_after_moves
 from tests.chaos.test_verdict import SLEEP, SLOW, app, plan_of
 
 WEB = "deployment/default/web"
@@ -76,6 +85,7 @@ def kill(node, begin_s, end_s):
         ("Preempted", "Preempted by pod 1 on node a", "no priorityClassName", "raise"),
         ("Killing", "Container main failed liveness probe", "periodSeconds: 2", "add a startup"),
         ("Unhealthy", "Liveness probe failed", "livenessProbe: {periodSeconds: 2}", "add a"),
+        ("Unhealthy", "Liveness probe failed: statuscode: 404", "livenessProbe", "correct its"),
         ("FailedNovelty", "it is unheard of", "pod/web-0 (it is unheard of)", ""),
     ],
 )
@@ -273,3 +283,32 @@ def test_a_rollout_that_preempts_another_workload_is_its_cause():
     assert found.subject == "service/default/web"
     assert found.under == "rollout-restart deployment/default/urgent"
     assert "deployment/default/urgent has priorityClassName: high" in found.cause
+
+
+def test_a_restart_by_a_probe_that_gets_404_is_not_given_more_time():
+    killing = Signal(WEB, "pod/default/web-0", "Killing", "it failed liveness probe", 0, 9)
+    unhealthy = killing._replace(
+        reason="Unhealthy", message="Liveness probe failed: statuscode: 404"
+    )
+    (found,) = obstacles_of([killing, unhealthy], application(), [WEB])
+    assert found.advice == "correct its liveness probe, whose request gets status 404"
+
+
+@pytest.mark.parametrize(
+    ("fault", "text"),
+    [
+        (faults.Partition(["pod/a", "pod/b,pod/c"]), "partition pod/a pod/b,pod/c"),
+        (faults.Pause(["pod/a", "pod/b"]), "pause pod/a,pod/b"),
+        (faults.Delay("pod/a", 1, peers="pod/b"), "delay pod/a peers=pod/b"),
+    ],
+)
+def test_a_label_keeps_the_sides_of_a_fault_apart(fault, text):
+    result = result_of(application(), {0: "ab"}, [Hit(1, 2, fault, ("pod/default/a",))])
+    assert label(result, (WEB,), result.hits) == text
+
+
+def test_a_cause_that_counts_some_of_the_failed_requests_gives_the_total_too():
+    failed = dict.fromkeys(range(0, 8, 2), Failure("timed out", 2)) | {9: Failure("were reset", 2)}
+    traffic = {"service/default/web": Traffic.of((WEB,), 20, 1, failed)}
+    (found,) = diagnose(result_of(application(), {0: "ab"}, traffic=traffic))
+    assert found.cause == "4 of 20 requests timed out (5 failed in all)"

@@ -11,7 +11,6 @@ import yaml
 
 from kube_actors import Cluster, NodeSpec, faults
 from kube_actors.chaos import Plan, read_faults, run_once
-from kube_actors.chaos.misses import may_miss
 from kube_actors.client import read_manifest
 from kube_actors.serialization import InputError
 
@@ -201,20 +200,6 @@ def test_recurring_fault_may_find_its_container_down(read: Read) -> None:
     result = run_once(Plan(manifests, schedule=faults.Schedule(entries), masters=1, nodes=1), 0)
     assert result.violation is None
     assert "no such container is running" in result.skipped[0]
-
-
-@pytest.mark.parametrize(
-    ("fault", "is_reported"),
-    [
-        (faults.ClockSkew(WEB, 1), True),
-        (faults.Delay(WEB, 1), True),
-        (faults.Delay(WEB, 1, peers=DB), False),
-        (faults.DnsError(WEB), False),
-    ],
-)
-def test_released_faults_of_real_pods_are_no_error(fault: faults.Fault, is_reported: bool) -> None:
-    assert may_miss(fault, faults.UnsupportedFault(), (), real_time=True) == is_reported
-    assert not may_miss(fault, faults.UnknownTarget(""), (), real_time=True)
 
 
 def workflow(**templates: str) -> str:

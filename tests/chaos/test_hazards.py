@@ -4,10 +4,10 @@ import anyio
 import pytest
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.dialer import Backend
-from kube_actors.chaos.node_balancer import NodeBalancer
-from kube_actors.chaos.storage import volume_kind
-from kube_actors.chaos.traffic import NO_LOCAL_POD, NOT_LISTENING
+from kube_actors.chaos.record.traffic import NO_LOCAL_POD, NOT_LISTENING
+from kube_actors.chaos.run.dialer import Backend
+from kube_actors.chaos.run.node_balancer import NodeBalancer
+from kube_actors.chaos.run.storage import volume_kind
 from tests.chaos.test_verdict import PROBE, SLEEP, SLOW, app, plan_of
 
 CLASS = {

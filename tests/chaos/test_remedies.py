@@ -2,8 +2,8 @@
 
 import pytest
 
-from kube_actors.chaos.application import Workload
-from kube_actors.chaos.remedies import sleep_before_stop
+from kube_actors.chaos.plan.application import Workload
+from kube_actors.chaos.report.causes.remedies import sleep_before_stop
 
 
 def hook(script):

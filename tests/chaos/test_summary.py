@@ -4,9 +4,9 @@ from attrs import evolve
 
 from kube_actors import chaos, faults
 from kube_actors.campaign.report.templates import round_up, ticks
-from kube_actors.chaos.events import event_lines
-from kube_actors.chaos.result import Hazard, Result
-from kube_actors.chaos.traffic import Traffic
+from kube_actors.chaos.record.traffic import Traffic
+from kube_actors.chaos.report.phrases import event_lines
+from kube_actors.chaos.report.result import Hazard, Result
 from tests.chaos.test_verdict import app, plan_of
 
 

@@ -1,15 +1,12 @@
 """What a chaos test did not measure, use or understand does not pass in silence."""
 
 import pytest
-from attrs import evolve
 
 from benchmarks.simulation.verdicts import judge
 from kube_actors import chaos, faults
-from kube_actors.chaos.application import standby_services
-from kube_actors.chaos.checks import exceeded_limits
-from kube_actors.chaos.machine_trouble import spoiling_stall, unstartable
-from kube_actors.chaos.traffic import WAITED, Failure, Traffic
-from kube_actors.chaos.unused_input import ignored_annotations
+from kube_actors.chaos.plan.application import standby_services
+from kube_actors.chaos.record.traffic import WAITED, Failure, Traffic
+from kube_actors.chaos.report.unused_input import ignored_annotations
 from tests.chaos.test_verdict import SLEEP, app, plan_of
 
 PREFIX = "simulate.kube-actors.dev/"
@@ -75,21 +72,6 @@ def test_a_probe_that_never_succeeds_fails_the_start():
     assert (result.violation.invariant, result.injected) == ("start", [])
 
 
-@pytest.mark.parametrize(
-    ("failure", "is_cut_short", "text"),
-    [
-        (Failure("timed out", 20), False, None),
-        (Failure("got status 500", 20, is_foreseen=False), False, "raise --rate"),
-        (Failure("timed out", 20), True, "had not come back"),
-    ],
-)
-def test_an_outage_of_unknown_length_does_not_keep_a_limit(failure, is_cut_short, text):
-    traffic = Traffic.of((), 60, 1, dict.fromkeys(range(10), failure))
-    result = chaos.Result(0, traffic={WEB: evolve(traffic, is_cut_short=is_cut_short)})
-    found = [each.text for each in exceeded_limits(result, chaos.Limits(outage_s=5))]
-    assert [text in each for each in found] == [True] * bool(text)
-
-
 def test_a_request_that_waits_out_an_outage_counts_towards_it_but_does_not_fail():
     traffic = Traffic.of((), 9, 1, {3: Failure("timed out", 1), 4: Failure(WAITED, 1)})
     assert (traffic.outage_s, traffic.failed) == (2, 1)
@@ -121,41 +103,6 @@ def test_an_annotation_that_is_not_used_is_named():
     misplaced, unread = ignored_annotations([deployment], lambda _: True)
     assert "ignored on a Deployment" in misplaced
     assert "no effect on a pod that runs" in unread
-
-
-@pytest.mark.parametrize(
-    ("reason", "message", "line", "at_start", "blame"),
-    [
-        ("Unsupported", "it forks", "", False, "cannot run on virtual time: it forks"),
-        ("StartError", "no such file", "", True, "this machine cannot start web/c"),
-        ("StartError", "no such file", "", False, ""),
-        ("StartError", "Too many open files", "", False, "this machine cannot start"),
-        ("Error", "", "ModuleNotFoundError: No module named 'x'", True, "this machine lacks"),
-        ("Error", "", "KeyError: 'x'", True, ""),
-    ],
-)
-def test_the_machines_trouble_is_not_the_applications(reason, message, line, at_start, blame):
-    ended = {"terminated": {"reason": reason, "message": message}}
-    status = {"name": "c", "state": {"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": ended}
-    pod = {
-        "metadata": {"name": "web"},
-        "spec": {"containers": [{"name": "c", "image": "web"}]},
-        "status": {"containerStatuses": [status]},
-    }
-    result = chaos.Result(0, pod_logs=[(0, "web/c", line)])
-    found = unstartable([pod], result, at_start=at_start)
-    assert (blame in found, bool(found)) == (True, bool(blame))
-    assert not unstartable([pod], evolve(result, scripted={"web"}), at_start=at_start)
-
-
-def test_a_stall_of_the_machine_neither_passes_nor_fails_a_limit():
-    limits, result = chaos.Limits(outage_s=1), chaos.Result(0)
-    assert "held up the load for 9 s" in spoiling_stall([(20, 29)], result, limits)
-    assert not spoiling_stall([(20, 29)], result, chaos.Limits(outage_s=30))
-    result.traffic[WEB] = Traffic.of((), 60, 1, dict.fromkeys((19, 20), Failure("timed out", 1)))
-    result.violation = next(exceeded_limits(result, limits))
-    assert spoiling_stall([(20, 23)], result, limits)
-    assert not spoiling_stall([(40, 49)], result, limits)
 
 
 @pytest.mark.system

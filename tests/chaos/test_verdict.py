@@ -11,9 +11,9 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from kube_actors import PythonImage, chaos, faults
-from kube_actors.chaos.experiments import combination
-from kube_actors.chaos.load import Load
-from kube_actors.chaos.traffic import Failure, Traffic
+from kube_actors.chaos.plan.experiments import combination
+from kube_actors.chaos.record.traffic import Failure, Traffic
+from kube_actors.chaos.run.load import Load
 from kube_actors.cli import main
 from tests.programs import KUBECTL
 

@@ -121,6 +121,8 @@ def test_writes_that_could_not_be_checked_are_no_pass(store, message, plan):
     assert re.match(f"unchecked-writes: .*{message}", str(result.violation))
     assert re.search(r"; web-\S+ last logged: no such table$", result.violation.text)
     assert "acknowledged writes" not in result.evidence.checked
+    if not result.injected:
+        assert chaos.worst_rows([result]) == []
 
 
 @pytest.mark.system

@@ -8,7 +8,7 @@ import yaml
 from click.testing import CliRunner
 
 from kube_actors import Cluster, Timings
-from kube_actors.chaos.requests_file import read_requests
+from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.cli import main
 from kube_actors.faults import Schedule
 from kube_actors.lab import LabError, compare

@@ -50,6 +50,7 @@ from kube_actors.node.runtimes.simulated import (
 if TYPE_CHECKING:
     from kube_actors.node.runtimes.process import (
         ProcessRuntime,
+        cpu_waits,
         disks_unavailable,
         namespaces_unavailable,
     )
@@ -97,6 +98,7 @@ __all__ = [
     "SimulatedSession",
     "Stage",
     "ImageLister",
+    "cpu_waits",
     "disks_unavailable",
     "namespaces_unavailable",
     "runs_to_completion",

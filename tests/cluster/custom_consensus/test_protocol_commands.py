@@ -10,8 +10,8 @@ from click.testing import CliRunner
 
 import kube_actors
 from kube_actors.chaos import Plan
-from kube_actors.chaos.application import Application
-from kube_actors.chaos.experiments import sweep
+from kube_actors.chaos.plan.application import Application
+from kube_actors.chaos.plan.experiments import sweep
 from kube_actors.cli.command import main
 from kube_actors.lab import Experiment, LabError, compare
 from kube_actors.selftest import find_scenario, load_scenarios

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
         sandbox_obstacle,
         sandbox_prefix,
     )
+    from kube_actors.node.runtimes.process.stats import cpu_waits
     from kube_actors.node.runtimes.process.watch import GroupWatch
 else:
     __getattr__ = lazy_exports(__name__)
@@ -37,6 +38,7 @@ __all__ = [
     "ProcessRuntime",
     "Volumes",
     "behind_shell",
+    "cpu_waits",
     "disks_unavailable",
     "group_members",
     "last_words",

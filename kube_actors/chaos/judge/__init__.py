@@ -1,0 +1,40 @@
+"""Judges a record: pure functions from a plan and its record to typed findings.
+
+Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or trouble with the machine.
+"""
+
+from kube_actors.chaos.judge.findings import (
+    CutShort,
+    FewRequests,
+    LongOutage,
+    ManyErrors,
+    RunFinding,
+    RunVerdict,
+    Stall,
+    Starvation,
+    Trouble,
+    UnfinishedReads,
+    Unstartable,
+    WrongHistory,
+    WrongWrites,
+)
+from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.judge.writes import reads_left_s
+
+__all__ = [
+    "CutShort",
+    "FewRequests",
+    "LongOutage",
+    "ManyErrors",
+    "RunFinding",
+    "RunVerdict",
+    "Stall",
+    "Starvation",
+    "Trouble",
+    "UnfinishedReads",
+    "Unstartable",
+    "WrongHistory",
+    "WrongWrites",
+    "judge_run",
+    "reads_left_s",
+]

@@ -1,0 +1,69 @@
+"""Every reason for which a failure that a run saw is not a finding."""
+
+from typing import Final
+
+from kube_actors.campaign import Exemption
+
+NO_LIMIT: Final = Exemption(
+    "no-limit",
+    "A Service lost requests or was not measured, or a rollout did not finish, and no limit "
+    "forbids that.",
+)
+RESTART: Final = Exemption(
+    "restart",
+    "Requests failed while the sweep restarted all pods, which no manifest can serve through.",
+)
+LEFT_OUT: Final = Exemption(
+    "left-out",
+    "A Service got no load: `--exclude` names it, it leads out of the cluster, or it is meant to "
+    "have no pod.",
+)
+SILENT_ENDPOINT: Final = Exemption(
+    "silent-endpoint",
+    "Some endpoints of a Service did not answer before any fault, so recovery needs only one that "
+    "does.",
+)
+BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing replaces.")
+RECOVERED_CRASH: Final = Exemption(
+    "recovered-crash", "A container crashed by itself, and the application recovered."
+)
+LAGGING_REPLICA: Final = Exemption(
+    "lagging-replica",
+    "A read after recovery failed or was wrong, and all later reads were right.",
+)
+STANDBY_REPLICA: Final = Exemption(
+    "standby-replica",
+    "A ready replica served no read, and as many did not before the faults.",
+)
+UNACKNOWLEDGED_WRITE: Final = Exemption(
+    "unacknowledged-write", "A write that failed or timed out was applied more than once."
+)
+UNDECIDED_HISTORY: Final = Exemption(
+    "undecided-history",
+    "The pods' history is too hard to judge or has no completed operation, and `--model` was not "
+    "given.",
+)
+MISSED_FAULT: Final = Exemption(
+    "missed-fault",
+    "A generated or repeated fault found its target down, or the API refused a fault, and others "
+    "were injected.",
+)
+UNREACHABLE_POD: Final = Exemption(
+    "unreachable-pod",
+    "A network or clock fault cannot reach real pods in this set-up, and others were injected.",
+)
+
+EXEMPTIONS: Final = (
+    NO_LIMIT,
+    RESTART,
+    LEFT_OUT,
+    SILENT_ENDPOINT,
+    BARE_POD,
+    RECOVERED_CRASH,
+    LAGGING_REPLICA,
+    STANDBY_REPLICA,
+    UNACKNOWLEDGED_WRITE,
+    UNDECIDED_HISTORY,
+    MISSED_FAULT,
+    UNREACHABLE_POD,
+)

@@ -1,0 +1,82 @@
+"""What became of a run's faults: those that missed, and the exits that none of them explains."""
+
+from typing import Any, Final
+
+from kube_actors.campaign import Exempted, Exemption
+from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
+from kube_actors.chaos.plan import Plan
+from kube_actors.chaos.record import Exit, Hit, Record, Withheld
+from kube_actors.faults import Fault, parse_selectors
+
+_ENDING: Final = ("kill", "crash", "shutdown", "container-exit", "oom-kill", "pod-failure")
+"""The faults that end containers without deleting their pod."""
+_NOTICE_S: Final = 10.0
+"""How long after a fault a node that came back may take to find that its containers have ended."""
+
+
+def judge_misses(plan: Plan, record: Record, *, may_miss: bool) -> tuple[list[Exempted], str]:
+    """Return the exemptions of faults that were not injected, and the error of one that has none.
+
+    With ``may_miss`` the faults were generated, so one may find its target down. No fault is
+    exempted if none was injected.
+    """
+    refused = [each for each in record.injections if each.refusal]
+    has_injected = len(refused) < len(record.injections)
+    exempted = [Exempted(MISSED_FAULT, each.hit.fault.name) for each in refused]
+    if refused and not (has_injected or may_miss or record.group):
+        return [], f"{refused[0].hit.fault}: {refused[0].refusal}"
+    for withheld in record.withheld:
+        exemption = MISSED_FAULT if may_miss else _excuse(withheld, record, plan.real_time)
+        if not (exemption and record.injections):
+            return exempted, f"{withheld.entry}: {withheld.message}"
+        exempted.append(Exempted(exemption, withheld.entry.fault.name))
+    return exempted, ""
+
+
+def _excuse(withheld: Withheld, record: Record, real_time: bool) -> Exemption | None:
+    """Return the exemption of a fault that the user wrote, and that was not injected."""
+    fault = withheld.entry.fault
+    # A recurring fault may find that its targets have not recovered from the last time.
+    if _without_draws(fault) in (_without_draws(hit.fault) for hit in record.hits):
+        return MISSED_FAULT
+    # Schedules that a release accepted keep running, even if their real pods are out of reach.
+    sides = (*getattr(fault, "targets", ()), *getattr(fault, "peers", ()))
+    of_pods = [side for side in sides if parse_selectors(side)[0].pattern.startswith("pod/")]
+    is_released = fault.spec.group in ("network", "clock") and len(of_pods) == 1
+    return UNREACHABLE_POD if real_time and withheld.is_unsupported and is_released else None
+
+
+def _without_draws(fault: Fault) -> dict[str, Any]:
+    data = fault.to_data()
+    for side in data.keys() & {"targets", "peers"}:
+        groups = map(parse_selectors, getattr(fault, side))
+        data[side] = [[s.text.removesuffix(f" draw {s.draw}") for s in group] for group in groups]
+    return data
+
+
+def find_crashes(record: Record) -> list[Exit]:
+    """Return the containers that ended by themselves, and were not meant to.
+
+    A fault explains one exit of each container that it hit. Further ones, such as failures to boot
+    after a power cut, are crashes.
+    """
+    hits = [hit for hit in record.hits if hit.fault.name in _ENDING]
+    explained: set[tuple[int, str, str]] = set()
+    crashes = []
+    for ended in record.exits:
+        if ended.was_deleted or not (ended.code or ended.is_server):
+            continue
+        keys = {(n, ended.pod, ended.container) for n, hit in enumerate(hits) if _ends(hit, ended)}
+        if unused := keys - explained:
+            explained.add(min(unused))
+        else:
+            crashes.append(ended)
+    return crashes
+
+
+def _ends(hit: Hit, ended: Exit) -> bool:
+    is_aimed = ended.pod in hit.targets or ended.node in hit.targets
+    is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
+    has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s
+    is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S
+    return is_aimed and is_meant and has_existed and is_recent

@@ -1,0 +1,149 @@
+"""The typed results of judging a run: findings, trouble with the machine, and the verdict."""
+
+from typing import Literal
+
+from attrs import frozen
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
+from kube_actors.checkers import WriteAudit
+from kube_actors.checkers.linearizability import Judgement, Model
+from kube_actors.node.runtimes import Property
+
+
+@frozen
+class LongOutage:
+    """The longest outage of a subject exceeded the limit."""
+
+    outage_s: float
+    limit_s: float
+
+
+@frozen
+class ManyErrors:
+    """More requests failed than are allowed."""
+
+    failed: int
+    sent: int
+    allowed: int
+
+
+@frozen
+class CutShort:
+    """A subject was still down when the run ended, so the length of its outage is unknown."""
+
+
+@frozen
+class FewRequests:
+    """All requests failed for a time, but they were too few to try each pod."""
+
+    duration_s: float
+
+
+@frozen
+class WrongWrites:
+    """Acknowledged writes were lost or applied twice, on the ``wrong`` replicas only."""
+
+    audit: WriteAudit
+    wrong: tuple[str, ...]
+    right: tuple[str, ...]
+
+
+@frozen
+class UnfinishedReads:
+    """The final reads gave no result in time: one ``failed``, or they kept changing."""
+
+    waited_s: float
+    failed: Read | None
+
+
+@frozen
+class WrongHistory:
+    """The pods' history is not linearizable or, without a ``judgement``, could not be judged."""
+
+    model: Model
+    judgement: Judgement | None
+
+
+Detail = (
+    Stop
+    | Property
+    | WrongHistory
+    | WrongWrites
+    | UnfinishedReads
+    | LongOutage
+    | ManyErrors
+    | Silence
+    | CutShort
+    | FewRequests
+    | Holdup
+)
+"""The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
+
+
+@frozen
+class RunFinding:
+    """A violation of an invariant by ``object``."""
+
+    invariant: str
+    object: str
+    time_s: float
+    detail: Detail
+
+
+@frozen
+class Stall:
+    """The machine did not let the load run."""
+
+    begin_s: float
+    end_s: float
+
+
+@frozen
+class Starvation:
+    """Pods waited for a processor for a part of a subject's outage, start or recovery."""
+
+    subject: str
+    duration_s: float
+    waited_s: float
+
+
+@frozen
+class Unstartable:
+    """A container that the simulation does not support, or that the machine cannot run."""
+
+    container: str
+    cause: Literal["unsupported", "not created", "not installed"]
+    message: str
+
+
+Trouble = Stall | Starvation | Unstartable
+
+
+@frozen
+class RunVerdict:
+    """The judgement of one run. It passes if it has neither ``findings`` nor ``trouble``.
+
+    Attributes:
+        findings: What ended the run comes first, then wrong data, then exceeded limits.
+        trouble: What the machine did that may have hidden a finding, or caused all of them.
+        exempted: The failures that are no findings.
+        checked: The names of the checks that had something to apply to.
+        crashes: The containers that ended although no fault and no deletion ended them.
+        writes: What became of the writes, if that could be found out.
+        starved: The outages that waits for a processor have lengthened.
+        is_history_undecided: True if the pods logged a history that could not be judged.
+    """
+
+    findings: tuple[RunFinding, ...]
+    trouble: Trouble | None
+    exempted: tuple[Exempted, ...]
+    checked: tuple[str, ...]
+    crashes: tuple[Exit, ...]
+    writes: WriteAudit | None
+    starved: tuple[Starvation, ...]
+    is_history_undecided: bool
+
+
+Observations = list[RunFinding | Exempted]
+"""What a check returns: each failure that it saw is one or the other."""

@@ -1,0 +1,136 @@
+"""Tells trouble with the machine that runs a chaos test from a failure of the application.
+
+It can only turn a pass or a finding into a set-up error, never a finding into a pass.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube_actors.api import Object
+from kube_actors.chaos.judge.findings import (
+    CutShort,
+    FewRequests,
+    LongOutage,
+    ManyErrors,
+    RunFinding,
+    Stall,
+    Starvation,
+    Trouble,
+    Unstartable,
+    WrongHistory,
+    WrongWrites,
+)
+from kube_actors.chaos.plan import REQUEST_S, Limits
+from kube_actors.chaos.record import Record, Stop
+from kube_actors.node.runtimes import Property
+
+_NOT_STARTED: Final = ("StartError", "CreateContainerError", "RunContainerError")
+_NOT_PULLED: Final = ("ErrImagePull", "ImagePullBackOff")
+_EXHAUSTED: Final = re.compile(
+    "No space left on device|Too many open files|Cannot allocate memory"
+    "|Resource temporarily unavailable"
+)
+_NOT_FOUND_CODE: Final = 127
+"""The exit code of a shell that finds no such command, and of the loader without a library."""
+_NO_MODULE: Final = re.compile(r"(?:ModuleNotFoundError|\S*python[\d.]*): No module named \S+")
+"""The interpreter's own message. It exits with 1 then, as after any other error."""
+_BLIND_S: Final = 5.0
+"""A shorter stall alone does not spoil a run."""
+_STARVED_S_MIN: Final = 1.0
+_STARVED_SHARE_MIN: Final = 0.1
+"""A smaller share of an outage is the usual noise of a machine."""
+_STARVED_SHARE_FATAL: Final = 0.5
+"""Pods that waited for this share of a start or a recovery had no fair chance to finish it."""
+
+
+def find_trouble(limits: Limits, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
+    """Return trouble that may have hidden a finding, or that explains every one."""
+    if not findings:
+        blind_s = max(_BLIND_S, limits.outage_s or 0)
+        stalls = record.stalls if limits.on_requests and not record.is_preparation else ()
+        return next((Stall(*stall) for stall in stalls if stall[1] - stall[0] > blind_s), None)
+    if any(isinstance(found.detail, Property | WrongHistory | WrongWrites) for found in findings):
+        return None
+    if record.stop and findings[0].invariant in ("start", "recovery"):
+        return _unstartable(record) or _starved_until(record.stop, record)
+    causes = [_stall_at(found, record) or _starved_past(found, record) for found in findings]
+    return causes[0] if all(causes) else None
+
+
+def find_starvation(record: Record) -> list[Starvation]:
+    """Return the outages for a good part of which pods waited for a processor."""
+    found = (_starvation(name, *traffic.worst, record) for name, traffic in record.traffic.items())
+    return [each for each in found if _is_starved(each)]
+
+
+def _starvation(subject: str, begin_s: float, end_s: float, record: Record) -> Starvation:
+    waited_s = 0.0
+    for wait in record.cpu_waits:
+        if (overlap_s := min(end_s, wait.end_s) - max(begin_s, wait.begin_s)) > 0:
+            waited_s += wait.waited_s * overlap_s / (wait.end_s - wait.begin_s)
+    return Starvation(subject, end_s - begin_s, waited_s)
+
+
+def _is_starved(found: Starvation) -> bool:
+    return found.waited_s >= max(_STARVED_S_MIN, _STARVED_SHARE_MIN * found.duration_s)
+
+
+def _starved_past(finding: RunFinding, record: Record) -> Starvation | None:
+    """Return the starvation without which an outage would have kept its limit."""
+    if not isinstance(outage := finding.detail, LongOutage):
+        return None
+    found = _starvation(finding.object, *record.traffic[finding.object].worst, record)
+    is_cause = _is_starved(found) and outage.outage_s - found.waited_s <= outage.limit_s
+    return found if is_cause else None
+
+
+def _starved_until(stop: Stop, record: Record) -> Starvation | None:
+    found = _starvation(stop.object, stop.time_s - (stop.waited_s or 0), stop.time_s, record)
+    is_cause = _is_starved(found) and found.waited_s >= _STARVED_SHARE_FATAL * found.duration_s
+    return found if is_cause else None
+
+
+def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
+    """Return a stall of the load during which all the requests of an exceeded limit failed."""
+    if not isinstance(finding.detail, LongOutage | ManyErrors | CutShort | FewRequests):
+        return None
+    times = record.traffic[finding.object].failures
+    for begin_s, end_s in record.stalls if times else ():
+        if all(begin_s - REQUEST_S - 1 <= time_s <= end_s + REQUEST_S for time_s in times):
+            return Stall(begin_s, end_s)
+    return None
+
+
+def _unstartable(record: Record) -> Unstartable | None:
+    """Find a container that this machine or the simulation cannot run.
+
+    After the start, when a fault can be the cause, only a lack of resources counts.
+    """
+    at_start = record.stop is not None and record.stop.phase == "start"
+    exits = {ended.name: ended for ended in record.exits}
+    for pod in record.objects.get("pods", ()):
+        for name, reason, message in _failures(pod, record):
+            if reason == "Unsupported":
+                return Unstartable(name, "unsupported", message)
+            if reason in (*_NOT_STARTED, *_NOT_PULLED) and (at_start or _EXHAUSTED.search(message)):
+                return Unstartable(name, "not created", message or reason)
+            if at_start and (ended := exits.get(name)) and ended.code:
+                if ended.code == _NOT_FOUND_CODE:
+                    return Unstartable(name, "not installed", " | ".join(ended.lines))
+                if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
+                    return Unstartable(name, "not installed", line)
+    return None
+
+
+def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str]]:
+    """Yield the name, reason and message of each container of a program that does not run."""
+    spec, status = pod["spec"], pod["status"]
+    images = {c["name"]: c["image"] for c in (*spec.get("initContainers", ()), *spec["containers"])}
+    for found in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
+        if found.get("ready") or record.is_scripted(pod, images[found["name"]]):
+            continue
+        name = f"{pod['metadata']['name']}/{found['name']}"
+        for state in (*found["state"].values(), *found.get("lastState", {}).values()):
+            if "reason" in state:
+                yield name, state["reason"], state.get("message", "")

@@ -1,0 +1,123 @@
+"""Judges a record by all checks."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.availability import judge_availability
+from kube_actors.chaos.judge.exemptions import BARE_POD, RECOVERED_CRASH, UNDECIDED_HISTORY
+from kube_actors.chaos.judge.faults import find_crashes, judge_misses
+from kube_actors.chaos.judge.findings import Observations, RunFinding, RunVerdict, WrongHistory
+from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
+from kube_actors.chaos.judge.writes import judge_writes
+from kube_actors.chaos.plan import Limits, Plan
+from kube_actors.chaos.record import NoFirstResponse, Record
+from kube_actors.checkers import linearizability
+from kube_actors.checkers.linearizability import MODELS, HistoryError, Verdict
+from kube_actors.invariants import Violation
+
+
+def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdict:
+    """Return the verdict on one run.
+
+    With ``may_miss``, a fault of ``plan.schedule`` may find no target, as a generated one may.
+
+    Raises:
+        ValueError: The run did not test what the plan asks for: a fault was not injected, or the
+            pods' history does not fit the model.
+    """
+    may_miss |= plan.schedule is None and not record.group
+    missed, error = judge_misses(plan, record, may_miss=may_miss)
+    if error and not record.stop:
+        raise ValueError(f"a fault could not be injected: {error}")
+    model, of_history = _judge_history(plan, record)
+    audit, of_writes = judge_writes(plan, record)
+    seen = [
+        *_stop(record),
+        *_violated_properties(record),
+        *of_history,
+        *of_writes,
+        *judge_availability(plan.limits, record),
+        *missed,
+    ]
+    crashes = find_crashes(record)
+    if not record.stop:
+        seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
+        seen += (Exempted(RECOVERED_CRASH, crash.workload) for crash in crashes)
+    findings = tuple(each for each in seen if isinstance(each, RunFinding))
+    checks = _checks(plan, record) | {
+        "acknowledged writes": audit,
+        f"linearizability ({model})": model,
+    }
+    return RunVerdict(
+        findings,
+        find_trouble(plan.limits, record, findings),
+        tuple(dict.fromkeys(each for each in seen if isinstance(each, Exempted))),
+        tuple(name for name, is_checked in checks.items() if is_checked),
+        tuple(crashes),
+        audit,
+        tuple(find_starvation(record)),
+        is_history_undecided=bool(record.history) and not model,
+    )
+
+
+def _stop(record: Record) -> Iterator[RunFinding]:
+    if (stop := record.stop) is None:
+        return
+    invariant: str = stop.phase
+    if isinstance(stop.problem, Violation):
+        invariant = stop.problem.invariant
+    elif isinstance(stop.problem, NoFirstResponse):
+        invariant = "unchecked-writes"
+    elif stop.waited_s is None:
+        invariant = "always"
+    yield RunFinding(invariant, stop.object, stop.time_s, stop)
+
+
+def _violated_properties(record: Record) -> Iterator[RunFinding]:
+    for found in record.properties:
+        if found.violated and (seen := found.counterexample):
+            time_s = min(max(seen.time - record.epoch_s, 0), record.end_s)
+            yield RunFinding("property", f"pod/{seen.namespace}/{seen.pod}", time_s, found)
+
+
+def _judge_history(plan: Plan, record: Record) -> tuple[str, Observations]:
+    """Return the name of the model if the pods' history could be judged, and what was wrong."""
+    if not record.history:
+        if plan.model and not record.stop:
+            raise ValueError("--model has nothing to check: no pod wrote to $KUBE_ACTORS_HISTORY")
+        return "", []
+    events = linearizability.read_history(record.history)
+    for model in [MODELS[plan.model]] if plan.model else MODELS.values():
+        with suppress(*() if plan.model else (HistoryError,)):
+            operations = linearizability.operations(events, model)
+            break
+    else:
+        raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
+    judgement = linearizability.check_operations(operations, model)
+    is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
+    if not (is_judged or plan.model):
+        return "", [Exempted(UNDECIDED_HISTORY, model.name)]
+    if is_judged and judgement.verdict is Verdict.LINEARIZABLE:
+        return model.name, []
+    detail = WrongHistory(model, judgement if is_judged else None)
+    finding = RunFinding("linearizability", model.name, record.end_s, detail)
+    return model.name if is_judged else "", [finding]
+
+
+def _checks(plan: Plan, record: Record) -> dict[str, object]:
+    """Map the name of each check to whether it had something to apply to."""
+    has_started = record.stop is None or record.stop.phase != "start"
+    limits = plan.limits if has_started and not record.is_preparation else Limits()
+    return {
+        "start": True,
+        "recovery": record.ready or record.injections,
+        "always": plan.always and not record.is_preparation,
+        "expect": plan.expect and has_started,
+        "probes": plan.probes,
+        "the pods' properties": record.properties,
+        "the store's protocol": record.has_monitor,
+        "max-outage": limits.outage_s is not None,
+        "max-errors": (limits.errors, limits.error_share) != (None, None),
+        "max-drain": limits.drain_s is not None and record.holdups,
+    }

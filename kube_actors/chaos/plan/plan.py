@@ -1,0 +1,175 @@
+"""What a chaos test runs, and the limits by which it judges."""
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
+
+from attrs import Factory, frozen
+
+from kube_actors.campaign import Check
+from kube_actors.cluster import PodNetworkName
+from kube_actors.faults import Schedule
+
+VALUE: Final = "$VALUE"
+"""Stands for the unique value in a ``Request``."""
+REQUEST_S: Final = 2.0
+"""How long the load waits for a response."""
+DEFAULT_CLASS: Final = "standard"
+_RATE: Final = 10.0
+_FIRST_WRITE_S: Final = 60.0
+
+
+@frozen
+class Probe:
+    """An HTTP GET through a Service, which must respond with a status of 2xx or 3xx."""
+
+    namespace: str
+    service: str
+    port: int
+    path: str
+
+    @classmethod
+    def parse(cls, text: str, namespace: str = "default") -> "Probe":
+        """Parse ``[NAMESPACE/]SERVICE:PORT[/PATH]``. Raises ValueError."""
+        found = re.fullmatch(r"(?:([a-z0-9-]+)/)?([a-z0-9-]+):([0-9]{1,5})(/[!-~]*)?", text)
+        if found is None:
+            raise ValueError(f"{text!r} is not a probe: write [NAMESPACE/]SERVICE:PORT[/PATH]")
+        return cls(found[1] or namespace, found[2], int(found[3]), found[4] or "/")
+
+    @property
+    def service_name(self) -> str:
+        """Its Service, as ``service/NAMESPACE/NAME``."""
+        return f"service/{self.namespace}/{self.service}"
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.service}:{self.port}{self.path}"
+
+
+@frozen
+class Request:
+    """An HTTP request through a Service. Its path, headers and body may contain ``VALUE``."""
+
+    target: Probe
+    method: str
+    headers: Mapping[str, str]
+    body: str
+
+    @property
+    def has_value(self) -> bool:
+        """Whether it contains ``VALUE``."""
+        return any(VALUE in text for text in (self.target.path, self.body, *self.headers.values()))
+
+
+@frozen
+class Requests:
+    """A write of a unique value, and a read of all values or, if it has ``VALUE``, of one.
+
+    Attributes:
+        acknowledgements: The statuses that acknowledge a write.
+        occurrences: How often the read's response has a value that was applied once.
+        settle_s: For how long the read must not change before a missing write counts as lost.
+        watch_s: For how long it must not change if none is missing, to catch late duplicates.
+    """
+
+    write: Request
+    read: Request
+    acknowledgements: Collection[int]
+    occurrences: int
+    settle_s: float
+    watch_s: float
+
+
+@frozen
+class Limits:
+    """What one run may cost each Service. None sets no limit.
+
+    Attributes:
+        outage_s: The longest time in which no request succeeds.
+        errors: The number of failed requests.
+        error_share: Their share of all requests, from 0 to 1.
+        drain_s: The time for which a pod may hold up a drain.
+    """
+
+    outage_s: float | None = None
+    errors: int | None = None
+    error_share: float | None = None
+    drain_s: float | None = None
+
+    @property
+    def on_requests(self) -> str:
+        """The name of a limit that each Service must keep; empty if there is none."""
+        if self.outage_s is not None:
+            return "max-outage"
+        return "" if (self.errors, self.error_share) == (None, None) else "max-errors"
+
+    def errors_allowed(self, sent: int) -> int | None:
+        """Return how many of ``sent`` requests may fail; None if any number may."""
+        share = None if self.error_share is None else int(self.error_share * sent)
+        return min((count for count in (self.errors, share) if count is not None), default=None)
+
+
+@frozen
+class Plan:
+    """The configuration of a chaos test: manifests, checks, faults and cluster.
+
+    The fields are the arguments of ``kube-actors chaos run``. Without a ``schedule``, faults are
+    generated.
+
+    Attributes:
+        cluster: Further arguments of ``Cluster``, such as ``images``. They override the fields.
+        namespace: The namespace of manifests that name none.
+        rate: The requests per second to each Service: by default 10, or 1 in real time.
+        model: The name of the model for the pods' history; by default the first that fits it.
+        skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
+        requests: The writes to send as load, and the read that checks them after recovery.
+        repeats: How often a failing run is repeated; by default twice on skipped time, else never.
+        excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
+        jumps: False keeps all that ``skip_idle`` sets up, but waits in real time.
+    """
+
+    manifests: Sequence[Any]
+    always: Sequence[Check] = ()
+    expect: Sequence[Check] = ()
+    schedule: Schedule | None = None
+    faults: Sequence[str] = ()
+    probes: Sequence[Probe] = ()
+    masters: int = 3
+    nodes: int = 3
+    duration_s: float = 120.0
+    recover_s: float = 600.0
+    real_time: bool = False
+    pod_network: PodNetworkName = "loopback"
+    backend: str = "asyncio"
+    cluster: Mapping[str, Any] = Factory(dict)
+    namespace: str = "default"
+    limits: Limits = Factory(Limits)
+    rate: float | None = None
+    model: str = ""
+    skip_idle: bool = False
+    requests: Requests | None = None
+    repeats: int | None = None
+    excluded: Sequence[str] = ()
+    jumps: bool = True
+
+    @property
+    def load_rate(self) -> float:
+        """The requests a second. With a limit on outages it is at least 1, so that none hides."""
+        rate = self.rate or (1 if self.real_time else _RATE)
+        return rate if self.limits.outage_s is None else max(rate, 1)
+
+    @property
+    def first_write_timeout_s(self) -> float:
+        """The time in which a write and a read must succeed before the faults."""
+        return min(_FIRST_WRITE_S, self.recover_s)
+
+    @property
+    def read_timeout_s(self) -> float:
+        """The time in which the final reads must have a result."""
+        requests = self.requests
+        return self.recover_s + (max(requests.settle_s, requests.watch_s) if requests else 0)
+
+    @property
+    def excluded_services(self) -> list[str]:
+        """The ``excluded`` Services, as ``service/NAMESPACE/NAME``."""
+        names = (text if "/" in text else f"{self.namespace}/{text}" for text in self.excluded)
+        return [f"service/{name}" for name in names]

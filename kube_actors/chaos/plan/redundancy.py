@@ -1,0 +1,111 @@
+"""How a workload's pods lie over nodes and zones, and what the loss of one would take. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.api.selectors import from_label_selector
+from kube_actors.chaos.plan.application import TERMINATING, ZONE, PodState, Workload, state_of
+
+HOSTNAME: Final = "kubernetes.io/hostname"
+_QUORUM_PORTS: Final = frozenset({2181, 2379, 2380, 2888, 8201, 8300, 9300, 26257, 26379})
+"""The usual ports of ZooKeeper, etcd, Vault, Consul, Elasticsearch, CockroachDB and Sentinel."""
+
+
+class Domain(NamedTuple):
+    """A node, or a zone, and the number of a workload's pods in it."""
+
+    name: str
+    is_zone: bool
+    pods: int
+
+    @property
+    def target(self) -> str:
+        """Its nodes, as the target of a fault."""
+        return f"node[{ZONE}={self.name}]" if self.is_zone else self.name
+
+
+def fullest(pods: Sequence[PodState], zones: Mapping[str, str]) -> Iterator[Domain]:
+    """Yield the node that has the most pods and, if the cluster has several, such a zone."""
+    nodes = sorted(pod.node for pod in pods if pod.node and pod.state != TERMINATING)
+    yield from (Domain(name, False, count) for name, count in Counter(nodes).most_common(1))
+    if len(set(zones.values())) > 1:
+        counts = Counter(filter(None, map(zones.get, nodes)))
+        yield from (Domain(name, True, count) for name, count in counts.most_common(1))
+
+
+def first_share(workload: Workload, zones: Mapping[str, str], *, is_zone: bool) -> int:
+    """Return the most pods that one node, or one zone, had before the faults."""
+    domains = fullest([state_of(pod) for pod in workload.pods], zones)
+    return max((found.pods for found in domains if found.is_zone == is_zone), default=0)
+
+
+def majority(workload: Workload) -> int:
+    """Return the pods that make a quorum; 0 if nothing suggests that the workload needs one."""
+    has_port = not _QUORUM_PORTS.isdisjoint(workload.ports)
+    is_group = workload.replicas > 1 if has_port else workload.replicas > 2
+    is_stateful = workload.kind == "StatefulSet" or (has_port and workload.kind == "Deployment")
+    return workload.replicas // 2 + 1 if is_group and is_stateful else 0
+
+
+def fatal_loss(workload: Workload) -> int:
+    """Return the fewest pods whose loss leaves no majority or, if it needs none, no pod."""
+    return workload.replicas - max(majority(workload), 1) + 1
+
+
+def spread_constraint(workload: Workload, *, is_zone: bool) -> Object | None:
+    """Return the workload's topology spread constraint over zones or nodes."""
+    constraints = workload.template["spec"].get("topologySpreadConstraints", ())
+    key = ZONE if is_zone else HOSTNAME
+    return next((found for found in constraints if found["topologyKey"] == key), None)
+
+
+def counts_own_pods(workload: Workload, rule: Object) -> bool:
+    """Check whether a constraint or an affinity term selects the workload's own pods."""
+    labels = workload.template["metadata"].get("labels", {})
+    return "labelSelector" in rule and from_label_selector(rule["labelSelector"]).matches(labels)
+
+
+def counts_old_pods(workload: Workload, constraint: Object) -> bool:
+    """Check whether the pods that a rollout is about to delete count towards the skew."""
+    keys = constraint.get("matchLabelKeys", ())
+    return workload.kind == "Deployment" and "pod-template-hash" not in keys
+
+
+def _anti_affinity(workload: Workload, strength: str) -> list[Object]:
+    rules = workload.template["spec"].get("affinity", {}).get("podAntiAffinity", {})
+    terms = rules.get(f"{strength}DuringSchedulingIgnoredDuringExecution", ())
+    return [term.get("podAffinityTerm", term) for term in terms]
+
+
+def may_drift(workload: Workload) -> bool:
+    """Check whether a Deployment asks to be spread by a rule that a rollout can undo."""
+    constraints = workload.template["spec"].get("topologySpreadConstraints", ())
+    is_loose = any(counts_old_pods(workload, found) for found in constraints)
+    is_movable = workload.kind == "Deployment" and workload.replicas > 1
+    return is_movable and (is_loose or bool(_anti_affinity(workload, "preferred")))
+
+
+def why_together(workload: Workload, *, is_zone: bool, has_moved: bool) -> str:
+    """Say why the workload's rules let its pods share a node or zone; "" if it has none."""
+    key, spec = ZONE if is_zone else HOSTNAME, workload.template["spec"]
+    if constraint := spread_constraint(workload, is_zone=is_zone):
+        if not counts_own_pods(workload, constraint):
+            return "the labelSelector of its spread constraint does not match its pods"
+        if constraint["whenUnsatisfiable"] == "ScheduleAnyway":
+            return "whenUnsatisfiable: ScheduleAnyway is only a preference"
+        if constraint["maxSkew"] > 1:
+            return f"maxSkew: {constraint['maxSkew']} permits that"
+        if has_moved and counts_old_pods(workload, constraint):
+            return "without matchLabelKeys, old pods count towards the skew"
+    for strength in ("required", "preferred"):
+        for term in (t for t in _anti_affinity(workload, strength) if t["topologyKey"] == key):
+            if not counts_own_pods(workload, term):
+                return "the labelSelector of its podAntiAffinity does not match its pods"
+            if strength == "preferred":
+                return "its podAntiAffinity is only preferred"
+    pinned = spec.get("nodeSelector", {}).get(key)
+    if "nodeName" in spec or pinned:
+        return f"nodeSelector pins them to {pinned}" if pinned else "nodeName pins them"
+    return "its podAffinity draws them together" * ("podAffinity" in spec.get("affinity", {}))

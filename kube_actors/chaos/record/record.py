@@ -1,0 +1,117 @@
+"""All that one run of a chaos test observed."""
+
+from collections.abc import Mapping, Sequence
+
+from attrs import Factory, frozen
+
+from kube_actors.api import Object
+from kube_actors.chaos.plan import Application, Objects, PodState
+from kube_actors.chaos.record.events import (
+    CpuWait,
+    Exit,
+    Hit,
+    Holdup,
+    Injection,
+    Note,
+    Silence,
+    Stop,
+    Withheld,
+    WriteHistory,
+)
+from kube_actors.chaos.record.traffic import Traffic
+from kube_actors.cluster.programs import Refusal
+from kube_actors.faults import Evidence, Schedule
+from kube_actors.node.runtimes import Property
+
+PodTimeline = Sequence[tuple[float, tuple[PodState, ...]]]
+"""A workload's pods, as (time, states) at each change."""
+
+
+@frozen
+class Record:
+    """The observations of one run, without any judgement of them.
+
+    Times are seconds since the workloads were first ready or, if they never were, since the start.
+
+    Attributes:
+        group: For a run of the sweep, the kind of its experiment; otherwise empty.
+        is_preparation: True if the faults only restart or move pods.
+        epoch_s: The Unix time of time 0.
+        stop: What ended the run early, if anything did.
+        application: The application when it was first ready.
+        objects: The cluster's objects at the end.
+        totals: What the faults affected.
+        ready: Each workload's ready replicas, as (time, count) at each change.
+        lost_pods: The bare pods that were gone at the end.
+        unfinished: The workloads whose rollout did not finish.
+        holdups: The longest that each workload held up a drain.
+        traffic: The figures of each Service and probe, and of each workload without a Service.
+        requests: The API's and each probe's requests, as (time, latency, succeeded).
+        silences: The Services of which an endpoint did not answer before the faults.
+        excluded: The Services that the user left out.
+        writes: The writes of ``Plan.requests``, if the run came as far as reading them.
+        properties: What the pods reported.
+        history: The operations that the pods logged, as JSON lines.
+        has_monitor: True if the store's protocol was checked.
+        refusals: The connections of programs that scripted containers refused.
+        pod_logs: The last lines of each container, as (time, container, line).
+        errors: The first errors that the cluster's components logged.
+        stalls: The begin and end of each period in which the machine did not let the load run.
+        real_nodes: The nodes whose pods are processes or containers.
+        programs: The images for which a simulated node runs a program.
+        scripted: The images of the first pods that did not run.
+        real_pod_faults: The names of the faults inside a pod that reach its real pods.
+        has_skipped: True if the clock could jump over idle time.
+    """
+
+    seed: int
+    schedule: Schedule = Factory(Schedule)
+    group: str = ""
+    is_preparation: bool = False
+    end_s: float = 0.0
+    epoch_s: float = 0.0
+    stop: Stop | None = None
+    application: Application = Factory(Application)
+    objects: Objects = Factory(dict)
+
+    injections: tuple[Injection, ...] = ()
+    withheld: tuple[Withheld, ...] = ()
+    totals: Evidence = Factory(Evidence)
+
+    ready: Mapping[str, Sequence[tuple[float, int]]] = Factory(dict)
+    pods: Mapping[str, PodTimeline] = Factory(dict)
+    exits: tuple[Exit, ...] = ()
+    lost_pods: tuple[str, ...] = ()
+    unfinished: tuple[str, ...] = ()
+    holdups: Mapping[str, Holdup] = Factory(dict)
+
+    traffic: Mapping[str, Traffic] = Factory(dict)
+    requests: Mapping[str, Sequence[tuple[float, float, bool]]] = Factory(dict)
+    silences: Mapping[str, Silence] = Factory(dict)
+    excluded: tuple[str, ...] = ()
+    writes: WriteHistory | None = None
+
+    properties: tuple[Property, ...] = ()
+    history: str = ""
+    has_monitor: bool = False
+    refusals: tuple[Refusal, ...] = ()
+    pod_logs: tuple[tuple[float, str, str], ...] = ()
+    errors: tuple[str, ...] = ()
+
+    stalls: tuple[tuple[float, float], ...] = ()
+    cpu_waits: tuple[CpuWait, ...] = ()
+    real_nodes: frozenset[str] = frozenset()
+    programs: frozenset[str] = frozenset()
+    scripted: frozenset[str] = frozenset()
+    real_pod_faults: frozenset[str] = frozenset()
+    has_skipped: bool = False
+    notes: tuple[Note, ...] = ()
+
+    @property
+    def hits(self) -> list[Hit]:
+        """The injected faults, in order."""
+        return [injection.hit for injection in self.injections]
+
+    def is_scripted(self, pod: Object, image: str) -> bool:
+        """Check whether an image of a pod runs no program."""
+        return pod["spec"].get("nodeName") not in self.real_nodes and image not in self.programs

@@ -1,0 +1,94 @@
+"""The figures of the requests to one Service: failures by reason, and outages. Pure."""
+
+from collections import Counter
+from collections.abc import Mapping
+from itertools import groupby
+from typing import Final, NamedTuple
+
+from attrs import frozen
+
+NO_ENDPOINT: Final = "found no ready pod"
+NO_LOCAL_POD: Final = "went to a node without a pod, under externalTrafficPolicy: Local"
+NODE_DOWN: Final = "went to a dead node"
+STOPPED: Final = "went to a stopped pod"
+NOT_LISTENING: Final = "were refused by a running pod"
+REFUSED: Final = "were refused"
+TIMED_OUT: Final = "timed out"
+RESET: Final = "were reset"
+WAITED: Final = "waited until a pod answered again"
+"""Such a request was sent during an outage, and so counts towards it, but did not fail."""
+UNANSWERED: Final = (NO_ENDPOINT, NO_LOCAL_POD, NODE_DOWN, STOPPED, REFUSED, TIMED_OUT, RESET)
+"""The reasons that do not show that the pod was running."""
+
+
+class Failure(NamedTuple):
+    """A request that failed.
+
+    Attributes:
+        endpoints: The number of endpoints that had to be tried to show that all are down.
+        is_foreseen: False if its pod was running and reachable, as the others may be too.
+    """
+
+    reason: str
+    endpoints: int
+    is_foreseen: bool = True
+
+
+@frozen
+class Traffic:
+    """The requests of one run to a Service, a probe or a workload.
+
+    Attributes:
+        workloads: The names of the workloads that serve them.
+        reasons: The number of failed requests by reason.
+        outages: The begin and end of each period in which requests to every endpoint failed.
+        failures: The number of failed requests in each second that has any.
+        outage_reasons: The part of ``reasons`` that falls in the longest outage.
+        endpoints: The number of pods that served them before the faults.
+        doubt_s: The longest time in which all requests failed, but were too few to try each pod.
+        is_cut_short: True if requests were still failing when the run ended.
+    """
+
+    workloads: tuple[str, ...]
+    sent: int
+    reasons: Counter[str]
+    outages: tuple[tuple[float, float], ...]
+    failures: Mapping[int, int]
+    outage_reasons: Counter[str]
+    endpoints: int = 0
+    doubt_s: float = 0.0
+    is_cut_short: bool = False
+
+    @classmethod
+    def of(
+        cls, workloads: tuple[str, ...], sent: int, rate: float, failed: Mapping[int, Failure]
+    ) -> "Traffic":
+        """Summarize requests that were sent round-robin; ``failed`` is keyed by their numbers."""
+        streaks, numbers, doubt_s = [], sorted(failed), 0.0
+        for _, pairs in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
+            streak = [number for _, number in pairs]
+            if len(streak) >= min(failed[number].endpoints for number in streak):
+                streaks.append(streak)
+            elif len(streak) > 1 and not all(failed[number].is_foreseen for number in streak):
+                doubt_s = max(doubt_s, len(streak) / rate)
+        outages = [(streak[0] / rate, (streak[-1] + 1) / rate) for streak in streaks]
+        longest = Counter(failed[number].reason for number in max(streaks, key=len, default=[]))
+        numbers = [number for number in numbers if failed[number].reason != WAITED]
+        reasons = Counter(failed[number].reason for number in numbers)
+        seconds = Counter(int(number / rate) for number in numbers)
+        return cls(workloads, sent, reasons, tuple(outages), seconds, longest, doubt_s=doubt_s)
+
+    @property
+    def failed(self) -> int:
+        """The number of failed requests."""
+        return self.reasons.total()
+
+    @property
+    def worst(self) -> tuple[float, float]:
+        """The begin and end of the longest outage; (0, 0) if there was none."""
+        return max(self.outages, key=lambda outage: outage[1] - outage[0], default=(0.0, 0.0))
+
+    @property
+    def outage_s(self) -> float:
+        """The length of the longest outage."""
+        return round(self.worst[1] - self.worst[0], 3)

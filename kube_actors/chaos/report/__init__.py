@@ -1,0 +1,44 @@
+"""Puts records and verdicts into words, for the terminal, the page, JUnit and JSON.
+
+All outputs are made from one ``Result`` for each run. Nothing here decides whether a run passes.
+"""
+
+from kube_actors.chaos.report.causes import Remedy, as_written, patched
+from kube_actors.chaos.report.page import finding_of, total_evidence, write_report
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import Row, compared, patches_of, worst_rows
+from kube_actors.chaos.report.summary import (
+    HEAD,
+    exemptions_of,
+    headline,
+    outages,
+    remarks,
+    run_notes,
+    table,
+)
+from kube_actors.chaos.report.unused_input import require_checked, unused_faults
+from kube_actors.chaos.report.wording import result_of
+
+__all__ = [
+    "HEAD",
+    "Remedy",
+    "Result",
+    "Row",
+    "as_written",
+    "compared",
+    "exemptions_of",
+    "finding_of",
+    "headline",
+    "outages",
+    "patched",
+    "patches_of",
+    "remarks",
+    "require_checked",
+    "result_of",
+    "run_notes",
+    "table",
+    "total_evidence",
+    "unused_faults",
+    "worst_rows",
+    "write_report",
+]

@@ -1,0 +1,63 @@
+"""Finds the Services that go down with another, although no fault hit their own pods. Pure."""
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from kube_actors.chaos.plan import short_name
+from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.report.causes.attribution import victims
+from kube_actors.chaos.report.result import Result
+
+_OUTAGE_S_MIN: Final = 5.0
+"""A shorter outage can hide behind one timeout or retry."""
+_SHARE_MIN: Final = 0.5
+
+
+class Dependency(NamedTuple):
+    """``subject`` was down during ``shared`` of the ``outages`` of ``needs``."""
+
+    subject: str
+    needs: str
+    shared: int
+    outages: int
+
+    def __str__(self) -> str:
+        both = self.subject, self.needs
+        subject, needs = (short_name(name, both) for name in both)
+        count = f"{self.shared} of {self.outages} outage{'s' * (self.outages != 1)}"
+        if self.shared == self.outages:
+            return f"{subject} is down whenever {needs} is ({count})"
+        return f"{subject} is sometimes down when {needs} is ({count})"
+
+
+def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
+    """Compare the outages of the runs that had one fault.
+
+    A shared outage counts only if the fault hit no other workload, which could be its cause too.
+    """
+    shared: Counter[tuple[str, str]] = Counter()
+    outages: Counter[tuple[str, str]] = Counter()
+    for result in (result for result in results if len(result.hits) == 1):
+        hit = _workloads_hit(result)
+        for needs, down in result.traffic.items():
+            if down.outage_s < _OUTAGE_S_MIN or hit.isdisjoint(down.workloads):
+                continue
+            for subject, traffic in result.traffic.items():
+                if not hit.isdisjoint(traffic.workloads):
+                    continue
+                if _overlap_s(traffic, *down.worst) < _SHARE_MIN * down.outage_s:
+                    outages[subject, needs] += 1
+                elif hit <= set(down.workloads):
+                    outages[subject, needs] += 1
+                    shared[subject, needs] += 1
+    return [Dependency(*pair, count, outages[pair]) for pair, count in sorted(shared.items())]
+
+
+def _workloads_hit(result: Result) -> set[str]:
+    (hit,) = result.hits
+    return {name for name in result.pods if name in hit.targets or victims(result, (name,), hit)}
+
+
+def _overlap_s(traffic: Traffic, begin_s: float, end_s: float) -> float:
+    return sum(max(0, min(end_s, end) - max(begin_s, begin)) for begin, end in traffic.outages)

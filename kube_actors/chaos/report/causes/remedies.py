@@ -1,0 +1,206 @@
+"""Remedies for an application's weaknesses, as strategic merge patches of its manifests. Pure."""
+
+from collections.abc import Iterable, Sequence, Set
+from typing import Any, Final, NamedTuple
+
+from kube_actors.api import BUILTIN, Object
+from kube_actors.api.patches import strategic_merge_patch
+from kube_actors.chaos.plan import (
+    HOSTNAME,
+    ZONE,
+    Application,
+    Workload,
+    counts_old_pods,
+    counts_own_pods,
+    name_of,
+    spread_constraint,
+)
+from kube_actors.node.runtimes import sleep_of
+
+_PRE_STOP_S: Final = 5
+_DATA_STORES: Final = {
+    2181: "ZooKeeper",
+    2379: "etcd",
+    3306: "MySQL",
+    5432: "PostgreSQL",
+    5672: "an AMQP broker",
+    6379: "Redis",
+    9042: "Cassandra",
+    9092: "Kafka",
+    9200: "Elasticsearch",
+    27017: "MongoDB",
+}
+"""The usual ports of servers that keep data, even if their pod has no volume for it."""
+_PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
+
+
+class Remedy(NamedTuple):
+    """Advice, with the patch that carries it out if there is one."""
+
+    text: str = ""
+    patch: Object | None = None
+
+    @property
+    def adds_replica(self) -> bool:
+        """True if the patch raises the number of pods."""
+        return bool(self.patch and self.patch["spec"].keys() & {"replicas", "minReplicas"})
+
+
+def _patch(obj: Object, spec: dict[str, Any]) -> Object:
+    metadata = {key: obj["metadata"][key] for key in ("name", "namespace")}
+    return {
+        "apiVersion": obj["apiVersion"],
+        "kind": obj["kind"],
+        "metadata": metadata,
+        "spec": spec,
+    }
+
+
+def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
+    return _patch(workload.object, spec if workload.kind == "Pod" else {"template": {"spec": spec}})
+
+
+def add_replica(workload: Workload) -> Remedy:
+    """Run a second pod, unless the two would have different data."""
+    if workload.kind == "Pod":
+        return Remedy("run it in a Deployment")
+    if workload.kind == "DaemonSet":
+        return Remedy("let it run on more nodes")
+    if path := _data_path(workload):
+        return Remedy(f"replicate its data in {path}; a second pod would not share it")
+    for port in sorted(workload.ports & _DATA_STORES.keys()):
+        return Remedy(f"set up replication; port {port} suggests {_DATA_STORES[port]}")
+    proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
+    if scaler := workload.autoscaler:
+        bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}
+        return Remedy(f"minReplicas: 2{proviso}", _patch(scaler, bounds))
+    return Remedy(f"replicas: 2{proviso}", _patch(workload.object, {"replicas": 2}))
+
+
+def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
+    """Return where a pod mounts such a volume for writing, other than in /tmp, or ""."""
+    spec = workload.pods[0]["spec"]
+    volumes = {volume["name"] for volume in spec.get("volumes", ()) if volume.keys() & kinds}
+    mounts = (mount for found in spec["containers"] for mount in found.get("volumeMounts", ()))
+    written = (mount for mount in mounts if mount["name"] in volumes and not mount.get("readOnly"))
+    paths = (str(mount["mountPath"]) for mount in written)
+    return next((path for path in paths if not f"{path}/".startswith("/tmp/")), "")
+
+
+def spread(workload: Workload, *, zones: bool) -> Remedy:
+    """Spread the pods over nodes or zones, or mend the constraint that failed to."""
+    constraint: dict[str, Any] = {
+        "maxSkew": 1,
+        "topologyKey": ZONE if zones else HOSTNAME,
+        "whenUnsatisfiable": "DoNotSchedule",
+        "nodeTaintsPolicy": "Honor",  # Or no replacement could start while a domain is down.
+        "labelSelector": {"matchLabels": workload.template["metadata"].get("labels", {})},
+    }
+    text = f"spread over {'zones' if zones else 'nodes'}"
+    if workload.kind == "Deployment":  # Or a rollout could undo the spread.
+        constraint["matchLabelKeys"] = ["pod-template-hash"]
+    if old := spread_constraint(workload, is_zone=zones):
+        changes = {
+            "a labelSelector that matches its pods": not counts_own_pods(workload, old),
+            "whenUnsatisfiable: DoNotSchedule": old["whenUnsatisfiable"] != "DoNotSchedule",
+            "maxSkew: 1": old["maxSkew"] > 1,
+            "matchLabelKeys: [pod-template-hash]": counts_old_pods(workload, old),
+        }
+        if not (text := ", ".join(change for change, is_due in changes.items() if is_due)):
+            return Remedy(f"a required podAntiAffinity on {constraint['topologyKey']}")
+    return Remedy(text, _patch_pods(workload, {"topologySpreadConstraints": [constraint]}))
+
+
+def pre_stop_sleep_s(container: Object) -> float | None:
+    """Return the seconds of the sleep with which a preStop hook begins; None without a hook."""
+    if (hook := container.get("lifecycle", {}).get("preStop")) is None:
+        return None
+    if "sleep" in hook:
+        return float(hook["sleep"].get("seconds") or 0)
+    return sleep_of(hook.get("exec", {}).get("command") or ())
+
+
+def sleep_before_stop(workload: Workload) -> Remedy:
+    """Keep the pods serving until every proxy has dropped them."""
+    spec = workload.template["spec"]
+    hook = {"preStop": {"sleep": {"seconds": _PRE_STOP_S}}}
+    sleeps = [pre_stop_sleep_s(found) for found in spec["containers"]]
+    if 0 in sleeps:
+        return Remedy("begin its preStop hook with a sleep")
+    if sleep_s := min(filter(None, sleeps), default=0):
+        if spec["terminationGracePeriodSeconds"] < min(sleep_s, _PRE_STOP_S):
+            return Remedy("raise terminationGracePeriodSeconds above its preStop sleep")
+        if None in sleeps:
+            return Remedy("give each of its containers a preStop sleep")
+        return Remedy(f"lengthen its preStop sleep to {_PRE_STOP_S} s" * (sleep_s < _PRE_STOP_S))
+    containers = [{"name": found["name"], "lifecycle": hook} for found in spec["containers"]]
+    grace_s = spec["terminationGracePeriodSeconds"] + _PRE_STOP_S
+    changes = {"containers": containers, "terminationGracePeriodSeconds": grace_s}
+    return Remedy("add a preStop sleep", _patch_pods(workload, changes))
+
+
+def probe_readiness(workload: Workload) -> Remedy:
+    """Keep a pod out of its Service until it listens."""
+    probes = [
+        {
+            "name": found["name"],
+            "readinessProbe": {"tcpSocket": {"port": ports[0]["containerPort"]}},
+        }
+        for found in workload.template["spec"]["containers"]
+        if (ports := found.get("ports"))
+    ]
+    patch = _patch_pods(workload, {"containers": probes}) if probes else None
+    return Remedy("add a readiness probe", patch)
+
+
+def roll(workload: Workload, *, unavailable: int) -> Remedy:
+    """Replace pods one at a time: with 0 the new one starts first, and with 1 the old one stops."""
+    if workload.kind != "Deployment":
+        return Remedy("maxUnavailable: 1" * (workload.unavailable != 1 and workload.replicas > 1))
+    if _data_path(workload) and not unavailable:
+        return Remedy()
+    update = {"maxUnavailable": unavailable, "maxSurge": 1}
+    strategy = {"strategy": {"type": "RollingUpdate", "rollingUpdate": update}}
+    text = f"RollingUpdate with maxUnavailable: {unavailable}"
+    return Remedy(text, _patch(workload.object, strategy))
+
+
+def allow_disruption(budget: Object) -> Remedy:
+    """Let a PodDisruptionBudget give up one pod at a time."""
+    return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))
+
+
+def unless_followed(remedy: Remedy, app: Application) -> Remedy:
+    """Return no remedy if its patch would change nothing."""
+    if (patch := remedy.patch) is None:
+        return remedy
+    for workload in app.workloads.values():
+        for obj in filter(None, (workload.object, workload.autoscaler, *workload.budgets)):
+            if name_of(obj) == name_of(patch) and patched([obj], [patch], "") == [obj]:
+                return Remedy()
+    return remedy
+
+
+def as_written(patch: Object, manifests: Iterable[Object]) -> Object:
+    """Leave the namespace out of a patch if its manifest has none, or kustomize finds no target."""
+    names = {name_of(obj) for obj in manifests if "name" in obj.get("metadata", {})}
+    return (
+        patch
+        if name_of(patch) in names
+        else {**patch, "metadata": {"name": patch["metadata"]["name"]}}
+    )
+
+
+def patched(manifests: Iterable[Object], patches: Sequence[Object], namespace: str) -> list[Object]:
+    """Return the manifests with the patches applied; ``namespace`` is that of those without one."""
+    found = []
+    for obj in manifests:
+        metadata = obj.get("metadata", {})
+        name = (
+            f"{obj['kind'].lower()}/{metadata.get('namespace') or namespace}/{metadata.get('name')}"
+        )
+        for patch in (patch for patch in patches if name_of(patch) == name):
+            kind = BUILTIN.of(patch)
+            obj = strategic_merge_patch(dict(obj), {"spec": patch["spec"]}, kind)
+        found.append(obj)
+    return found

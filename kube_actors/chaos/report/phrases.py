@@ -1,0 +1,46 @@
+"""Durations, crashes and the cluster's Events, as every part of a report writes them. Pure."""
+
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Final
+
+from kube_actors.api import Object
+from kube_actors.chaos.record import Exit
+from kube_actors.serialization import printable
+
+_LINES_MAX: Final = 100
+
+
+def seconds(duration_s: float) -> str:
+    """Format a duration, with a decimal only if it is short."""
+    return f"{round(duration_s, 1 if duration_s < 10 else 0):g} s"
+
+
+def describe_crash(crash: Exit) -> str:
+    """Say which container crashed, how and when."""
+    reason = "" if crash.reason in ("", "Error", "Completed") else f" ({crash.reason})"
+    when = "before any fault" if crash.seen_s < 0 else f"at {seconds(crash.seen_s)}"
+    return f"{crash.name} exited with code {crash.code}{reason} {when}"
+
+
+def last_lines(crash: Exit) -> str:
+    """Quote the end of a container's log, or return ""."""
+    quoted = " | ".join(printable(line.strip()) for line in crash.lines)
+    return quoted and f"its last lines: {quoted}"
+
+
+def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, str, str]]:
+    """Return (time, object, text) of each Warning, and of each Event since ``epoch_s``.
+
+    If they are too many, Warnings are kept first, and then the earliest.
+    """
+    found = []
+    for event in events:
+        stamp = event.get("lastTimestamp") or event["metadata"]["creationTimestamp"]
+        time_s, about = datetime.fromisoformat(stamp).timestamp() - epoch_s, event["involvedObject"]
+        if (is_warning := event.get("type") == "Warning") or time_s > -1:
+            count = f" ({event['count']} times)" if event.get("count", 1) > 1 else ""
+            text = f"{'Warning ' * is_warning}{event.get('reason', '')}{count}"
+            name = f"{about.get('kind', '').lower()}/{about.get('name', '')}"
+            found.append((not is_warning, time_s, name, f"{text}: {event.get('message', '')}"))
+    return sorted(line[1:] for line in sorted(found)[:_LINES_MAX])

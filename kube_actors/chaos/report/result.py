@@ -1,0 +1,138 @@
+"""One run of a chaos test, as it is reported."""
+
+from collections import Counter
+from typing import NamedTuple
+
+from attrs import Factory, define
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.plan import Application, PodState
+from kube_actors.chaos.record import Exit, Hit, Holdup, Traffic
+from kube_actors.checkers import WriteAudit
+from kube_actors.faults import Evidence, Schedule
+from kube_actors.invariants import Violation
+from kube_actors.node.runtimes import Property
+
+
+class Signal(NamedTuple):
+    """An Event or a condition of ``object``, from its first report until the workload moved on.
+
+    ``end_s`` is infinite if the workload never did. ``by`` is the pod that the message refers to.
+    """
+
+    workload: str
+    object: str
+    reason: str
+    message: str
+    begin_s: float
+    end_s: float
+    by: str = ""
+
+
+class Hazard(NamedTuple):
+    """A harm that a real cluster may do to a Service or a workload, with its remedy."""
+
+    subject: str
+    cause: str
+    remedy: str
+
+
+@define
+class Result:
+    """The record and the verdict of one chaos test run, in words.
+
+    Times are seconds since the workloads were first ready.
+
+    Attributes:
+        injected: The begin, end and description of each fault.
+        skipped: The faults that had no target when they were due, with the reason.
+        ready: Each workload's ready replicas, as (time, count) at each change.
+        requests: The API's and each probe's requests, as (time, latency, succeeded).
+        log: The first errors that the cluster's components logged.
+        group: For a run of the sweep, the kind of its experiment; otherwise empty.
+        traffic: The figures of each Service and probe, and of each workload without a Service.
+        pods: Each workload's pods, as (time, states) at each change.
+        signals: What the cluster's Events and conditions said about the workloads.
+        is_preparation: True if the faults only restarted or moved pods. Such a run is judged by its
+            recovery, and has no ``traffic``.
+        holdups: The longest that each workload held up a drain.
+        unfinished: The workloads whose rollout did not finish.
+        pod_logs: The last lines of each container, as (time, container, line).
+        event_lines: The cluster's Events, as (time, object, text).
+        properties: What the pods reported.
+        hazards: The warning rows of the verdict.
+        scripted: The images that did not run.
+        warnings: What the run could not reach, measure or decide.
+        real_pod_faults: The names of the faults inside a pod that reach its real pods.
+        writes: What became of the writes of ``Plan.requests``, if they were checked.
+        repeats: How often the run was repeated because it failed.
+        recurrences: How many of those repeats violated the same invariant.
+        unmeasured: Why each Service that has no ``traffic`` could not be measured.
+        set_up_error: The trouble with the machine that spoilt the run. It then has a violation,
+            which says nothing about the application.
+        further_violations: Those that the run had besides ``violation``.
+        exempted: The failures that it saw, and that are no violation.
+        crashes: The containers that ended by themselves.
+    """
+
+    seed: int
+    schedule: Schedule = Factory(Schedule)
+    violation: Violation | None = None
+    injected: list[tuple[float, float, str]] = Factory(list)
+    skipped: list[str] = Factory(list)
+    ready: dict[str, list[tuple[float, int]]] = Factory(dict)
+    requests: dict[str, list[tuple[float, float, bool]]] = Factory(dict)
+    end_s: float = 0.0
+    log: list[str] = Factory(list)
+    group: str = ""
+    application: Application = Factory(Application)
+    hits: list[Hit] = Factory(list)
+    traffic: dict[str, Traffic] = Factory(dict)
+    pods: dict[str, list[tuple[float, tuple[PodState, ...]]]] = Factory(dict)
+    holdups: dict[str, Holdup] = Factory(dict)
+    unfinished: list[str] = Factory(list)
+    pod_logs: list[tuple[float, str, str]] = Factory(list)
+    properties: list[Property] = Factory(list)
+    hazards: list[Hazard] = Factory(list)
+    scripted: set[str] = Factory(set)
+    warnings: list[str] = Factory(list)
+    evidence: Evidence = Factory(Evidence)
+    real_pod_faults: frozenset[str] = frozenset()
+    writes: WriteAudit | None = None
+    repeats: int = 0
+    recurrences: int = 0
+    unmeasured: dict[str, str] = Factory(dict)
+    set_up_error: str = ""
+    event_lines: list[tuple[float, str, str]] = Factory(list)
+    signals: list[Signal] = Factory(list)
+    is_preparation: bool = False
+    further_violations: list[Violation] = Factory(list)
+    exempted: list[Exempted] = Factory(list)
+    crashes: list[Exit] = Factory(list)
+
+    @property
+    def violations(self) -> list[Violation]:
+        """All its violations."""
+        return [self.violation, *self.further_violations] if self.violation else []
+
+    @property
+    def recurrence(self) -> str:
+        """How often its violation recurred, as a phrase; empty if the run was not repeated."""
+        count = f"{self.recurrences} of {self.repeats} repeat{'s' * (self.repeats != 1)}"
+        return f"recurred in {count}" if self.repeats else ""
+
+    @property
+    def name(self) -> str:
+        """The seed, or the fault of a run of the sweep."""
+        if not self.group:
+            return f"seed {self.seed}"
+        counts = Counter(str(entry.fault) for entry in self.schedule.entries)
+        return ", ".join(f + f" ×{n}" * (n > 1) for f, n in counts.items()) or "no fault"
+
+    def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
+        """Return the pods that these workloads had just before a time."""
+        found: list[PodState] = []
+        for changes in (self.pods[name] for name in workloads):
+            earlier = (pods for at_s, pods in reversed(changes) if at_s < time_s)
+            found += next(earlier, changes[0][1])
+        return found

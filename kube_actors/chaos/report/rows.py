@@ -1,0 +1,145 @@
+"""A campaign's verdict: each Service's worst weaknesses, and whether the remedies help. Pure."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, get_args
+
+from attrs import evolve, frozen
+
+from kube_actors.api import Object
+from kube_actors.chaos.record import WAITED
+from kube_actors.chaos.report.causes import Kind, Remedy, Weakness, diagnose
+from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.result import Result
+
+_OUTAGES: Final = ("outage", "strategy")
+_KINDS: Final = get_args(Kind)
+
+
+@frozen
+class Row:
+    """A weakness, the run in which it was worst, and what a run with its remedy showed."""
+
+    weakness: Weakness
+    result: Result
+    helps: bool | None = None
+    after: str = ""
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the row as JSON data."""
+        remedy = self.weakness.remedy
+        more = {"remedy": remedy.text, "patch": remedy.patch, "run": self.result.name}
+        data = self.weakness._asdict()
+        del data["signals"], data["gist"]
+        return data | more | {"helps": self.helps, "after": self.after}
+
+
+def worst_rows(results: Sequence[Result]) -> list[Row]:
+    """Return each subject's worst case of each weakness. The most harmful come first."""
+    found: dict[str, list[Row]] = {}
+    for result in results:
+        hidden = twins(result)
+        for weakness in diagnose(result):
+            if weakness.subject in hidden and weakness.failed:
+                continue
+            weakness = weakness._replace(subject=hidden.get(weakness.subject, weakness.subject))
+            found.setdefault(weakness.subject, []).append(Row(weakness, result))
+    for result in results:
+        for name, traffic in result.traffic.items():
+            if traffic.outage_s and not traffic.failed:
+                under = " + ".join(dict.fromkeys(hit.fault.name for hit in result.hits))
+                weakness = Weakness(
+                    name, "errors", under, f"requests {WAITED}", outage_s=traffic.outage_s
+                )
+                found.setdefault(name, []).append(Row(weakness, result))
+        for name, reason in result.unmeasured.items():
+            weakness = Weakness(name, "unmeasured", "", f"not measured: {reason}")
+            found.setdefault(name, []).append(Row(weakness, result))
+    for result in results:
+        for name in result.traffic.keys() - found.keys() - twins(result).keys():
+            cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
+            found[name] = [Row(Weakness(name, "errors", "", cause), result)]
+    chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
+    return sorted((*chosen, *_warning_rows(results)), key=_harm)
+
+
+def _harm(row: Row) -> tuple[int, int, int]:
+    found = row.weakness
+    return -int(found.outage_s), _KINDS.index(found.kind), -found.failed
+
+
+def twins(result: Result) -> dict[str, str]:
+    """Map each headless Service to an ordinary one with the same pods, which fared no better."""
+    app, found = result.application, dict[str, str]()
+    services = {name: each for name, each in result.traffic.items() if app.spec_of(name)}
+    headless = {name for name in services if app.spec_of(name).get("clusterIP") == "None"}
+    for name in sorted(headless):
+        one = services[name]
+        for twin in sorted(services.keys() - headless):
+            other = services[twin]
+            is_alike = (one.workloads, one.endpoints) == (other.workloads, other.endpoints)
+            if is_alike and one.outage_s <= other.outage_s + 1:
+                found.setdefault(name, twin)
+    return found
+
+
+def _warning_rows(results: Sequence[Result]) -> Iterator[Row]:
+    """Yield a row for each hazard, under the first Service of its workload if there is one."""
+    first = {hazard: result for result in reversed(results) for hazard in result.hazards}
+    for (name, cause, remedy), result in sorted(first.items(), key=lambda item: item[0]):
+        served = (found for found, behind in result.application.services.items() if name in behind)
+        subject = next(served, name)
+        subject = twins(result).get(subject, subject)
+        weakness = Weakness(subject, "warning", "", f"warning: {cause}", Remedy(remedy))
+        yield Row(weakness, result)
+
+
+def _distinct(rows: list[Row]) -> Iterator[Row]:
+    def severity(row: Row) -> tuple[object, ...]:
+        """Among equal outages, prefer a single fault, and then a routine one."""
+        weakness, is_single = row.weakness, len(row.result.hits) <= 1
+        is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
+        return int(weakness.outage_s), is_single, is_routine, weakness.failed
+
+    seen: set[tuple[str, str]] = set()
+    for row in sorted(rows, key=severity, reverse=True):
+        kind, remedy = row.weakness.kind, row.weakness.remedy
+        key = (kind, remedy.text if remedy.patch else "")
+        quoted = {("signal", signal) for signal in row.weakness.signals}
+        if quoted - seen or (key not in seen and kind != "blocked"):
+            yield row
+            seen |= quoted
+        seen |= {key, (kind, ""), ("errors", "") if kind in _OUTAGES else key}
+
+
+def compared(row: Row, reruns: Sequence[Result]) -> Row:
+    """Judge a remedy by the runs that repeat the row's faults on the patched manifests."""
+    before = row.weakness
+    traffic = [run.traffic[before.subject] for run in reruns if before.subject in run.traffic]
+    if error := next(filter(None, (run.set_up_error for run in reruns)), ""):
+        return evolve(row, after=f"not tried: {error}")
+    if not reruns or len(traffic) < len(reruns):
+        return evolve(row, helps=False, after="the patched manifests do not start")
+    if any(run.violation and run.violation.invariant == "recovery" for run in reruns):
+        return evolve(row, after="not known: the run did not recover")
+    if before.kind in _OUTAGES:
+        outage_s = max(found.outage_s for found in traffic)
+        helps = outage_s <= before.outage_s / 2
+        after = seconds(outage_s) if outage_s else "no outage"
+        if not outage_s and (failed := max(found.failed for found in traffic)):
+            after += f", {failed:,} fail"
+    elif before.kind in ("drain", "rollout", "margin"):
+        weaknesses = (found for run in reruns for found in diagnose(run))
+        helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
+        after = "it finishes" if helps else "it does not finish"
+        if before.kind == "margin":
+            after = "enough pods stay" if helps else "too few pods stay"
+    else:
+        failed = max(found.failed for found in traffic)
+        helps, after = failed <= before.failed / 2, f"{failed:,} fail" if failed else "none fail"
+    return evolve(row, helps=helps, after=after if helps else f"no help: {after}")
+
+
+def patches_of(rows: Sequence[Row]) -> list[Object]:
+    """Return the patches of the rows' remedies, each once."""
+    patches = (row.weakness.remedy.patch for row in rows)
+    return list({repr(patch): patch for patch in patches if patch}.values())

@@ -1,0 +1,53 @@
+"""Warnings about input that a chaos test does not understand, or does not use. Pure."""
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import Final
+
+from kube_actors.api import SIMULATE_PREFIX, Object, annotation_problem
+from kube_actors.chaos.plan import Limits
+from kube_actors.chaos.report.result import Result
+from kube_actors.faults import CATALOGUE
+
+_OF_SCRIPTS: Final = ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
+"""The annotations that describe a program, which one that runs does not read."""
+
+
+def ignored_annotations(manifests: Iterable[Object], runs: Callable[[str], bool]) -> Iterator[str]:
+    """Yield a warning for each annotation of a script that will have no effect.
+
+    ``runs`` tests whether a program runs for an image.
+    """
+    for obj in manifests:
+        name = f"{obj['kind'].lower()}/{_field(obj, 'metadata').get('name', '')}"
+        spec = _field(obj, "spec")
+        template = _field(_field(_field(spec, "jobTemplate"), "spec") or spec, "template")
+        for kind, part in ((obj["kind"], obj), ("Pod", template)):
+            for key, text in _field(_field(part, "metadata"), "annotations").items():
+                if problem := annotation_problem(kind, key, str(text)):
+                    yield f"{name}: {problem}"
+                elif key in (SIMULATE_PREFIX + each for each in _OF_SCRIPTS):
+                    containers = _field(part, "spec").get("containers") or ()
+                    if containers and all(runs(found.get("image", "")) for found in containers):
+                        yield f"{name}: the annotation {key} has no effect on a pod that runs"
+
+
+def _field(obj: Object, key: str) -> Object:
+    return value if isinstance(value := obj.get(key), dict) else {}
+
+
+def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[str]:
+    """Return a warning for each fault or group of ``--fault`` that no run injected."""
+    names = {hit.fault.name for result in results for hit in result.hits}
+    used = names | {CATALOGUE[name].group for name in names}
+    return [f"--fault {word}: no run injected it" for word in wanted if word not in used]
+
+
+def require_checked(limits: Limits, results: Sequence[Result]) -> None:
+    """Raise ValueError if a limit had nothing to apply to, so that it could not have failed."""
+    subjects = {name.partition("/")[0] for result in results for name in result.traffic}
+    if limits.drain_s is not None and not any(result.holdups for result in results):
+        raise ValueError("--max-drain checked nothing: no run had a drain")
+    if limits.outage_s is not None and not subjects:
+        raise ValueError("--max-outage checked nothing: the manifests have no running pod")
+    if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
+        raise ValueError("--max-errors checked nothing: no Service answered before the faults")

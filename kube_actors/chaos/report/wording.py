@@ -1,0 +1,344 @@
+"""Puts a run's record and verdict into words: the ``Result`` that every output shows."""
+
+from collections.abc import Iterator, Sequence
+from copy import deepcopy
+from typing import Final, assert_never
+
+from kube_actors.api.storage import SIMULATED_VOLUMES
+from kube_actors.chaos.judge import (
+    CutShort,
+    FewRequests,
+    LongOutage,
+    ManyErrors,
+    RunFinding,
+    RunVerdict,
+    Stall,
+    Starvation,
+    Trouble,
+    UnfinishedReads,
+    Unstartable,
+    WrongHistory,
+    WrongWrites,
+)
+from kube_actors.chaos.plan import (
+    DEFAULT_CLASS,
+    READY,
+    Application,
+    Plan,
+    pods_by_workload,
+    state_of,
+)
+from kube_actors.chaos.record import (
+    CheckFails,
+    Holdup,
+    Misplaced,
+    NoDisks,
+    NoFirstResponse,
+    Note,
+    Notice,
+    NotReady,
+    Record,
+    Rejection,
+    RequestsFail,
+    ScriptedProbe,
+    Silence,
+    SimulatedClass,
+    SparedVolume,
+    Stop,
+    Unloaded,
+)
+from kube_actors.chaos.report.causes import (
+    describe_state,
+    find_hazards,
+    read_signals,
+    why_not_ready,
+)
+from kube_actors.chaos.report.phrases import describe_crash, event_lines, last_lines, seconds
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.unused_input import ignored_annotations
+from kube_actors.checkers import Write, linearizability
+from kube_actors.client import objects_of
+from kube_actors.invariants import Violation
+from kube_actors.node.runtimes import Property
+from kube_actors.serialization import printable
+
+_KERNEL_TIMERS: Final = (
+    "TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an outage may "
+    "depend on one, repeat this command with --no-jumps"
+)
+_UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed"
+_LESS_BUSY: Final = "run it on a machine that is less busy"
+_NO_DISKS: Final = {
+    "real time": "in real time, claims are directories",
+    "own class": f"the manifests define the StorageClass {DEFAULT_CLASS}",
+    "runtime": "disk volumes need the runtime process or oci, with isolation",
+    "machine": "disk volumes need ",
+    "no claim": "it is not a claim",
+    "other class": "it is not a disk volume",
+}
+
+
+def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
+    """Return what the terminal, the page, JUnit and JSON say of one run."""
+    violations = [_violation(finding, record, verdict) for finding in verdict.findings]
+    set_up_error = describe_trouble(verdict.trouble) if verdict.trouble else ""
+    if set_up_error and not violations:
+        violations.append(Violation("set-up", set_up_error, record.end_s))
+    evidence = deepcopy(record.totals)
+    evidence.checked.update(verdict.checked)
+    app = record.application
+    started = app if app.workloads else Application.of(record.objects)  # Its start may have failed.
+    return Result(
+        record.seed,
+        record.schedule,
+        violations[0] if violations else None,
+        injected=[
+            (round(each.hit.begin_s, 6), round(each.hit.end_s, 6), each.description)
+            for each in record.injections
+        ],
+        skipped=[f"{each.entry}: {each.message}" for each in record.withheld],
+        ready={name: list(counts) for name, counts in record.ready.items()},
+        requests={name: list(series) for name, series in record.requests.items()},
+        end_s=record.end_s,
+        log=list(record.errors),
+        group=record.group,
+        application=app,
+        hits=record.hits,
+        traffic={} if record.is_preparation else dict(record.traffic),
+        pods={name: list(timeline) for name, timeline in record.pods.items()},
+        holdups=dict(record.holdups),
+        unfinished=list(record.unfinished),
+        pod_logs=list(record.pod_logs),
+        properties=list(record.properties),
+        hazards=find_hazards(started, record.objects, record.is_scripted, record.refusals),
+        scripted=set(record.scripted),
+        warnings=[*_set_up_warnings(plan, record), *_run_warnings(plan, record, verdict)],
+        evidence=evidence,
+        real_pod_faults=record.real_pod_faults,
+        writes=verdict.writes,
+        unmeasured={
+            name: _silence(silence)
+            for name, silence in record.silences.items()
+            if not silence.answering
+        },
+        set_up_error=set_up_error,
+        event_lines=event_lines(record.objects.get("events", ()), record.epoch_s),
+        signals=read_signals(record.objects, record.pods, record.epoch_s),
+        is_preparation=record.is_preparation,
+        further_violations=violations[1:],
+        exempted=list(verdict.exempted),
+        crashes=list(verdict.crashes),
+    )
+
+
+# -- findings
+
+
+def _violation(finding: RunFinding, record: Record, verdict: RunVerdict) -> Violation:
+    begun = (each.description for each in record.injections if each.hit.begin_s <= finding.time_s)
+    revision, faults, obj = 0, tuple(begun), finding.object
+    if isinstance(finding.detail, Stop):
+        revision, faults = finding.detail.revision, finding.detail.faults
+    elif isinstance(finding.detail, WrongHistory):
+        obj = f"the {obj}"
+    text = _finding(finding, record, verdict)
+    return Violation(finding.invariant, text, finding.time_s, revision, obj, faults)
+
+
+def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
+    match detail := finding.detail:
+        case Stop():
+            return _stop(detail, record, verdict)
+        case Property():
+            return str(detail)
+        case WrongHistory(model, judgement):
+            return linearizability.explain(judgement, model) if judgement else _UNDECIDED
+        case WrongWrites():
+            return _wrong_writes(detail)
+        case UnfinishedReads(waited_s, failed):
+            text = f"the read was still changing after {waited_s:g} s; raise --recover"
+            if failed and failed.rejection:
+                source = f" from {_pod_name(failed.replica)}" if failed.replica else ""
+                text = f"no final read{source} in {waited_s:g} s; reads {_why(failed.rejection)}"
+            return _joined(text, _last_logged(finding.object, record))
+        case LongOutage(outage_s, limit_s):
+            return f"it was down for {seconds(outage_s)}; {limit_s:g} s are allowed"
+        case ManyErrors(failed_count, sent, allowed):
+            return f"{failed_count:,} of {sent:,} requests failed; {allowed:,} may"
+        case Silence():
+            option = f"--exclude {finding.object.removeprefix('service/')}"
+            advice = f"correct it, or leave it out with {option}"
+            return f"it was not measured: {_silence(detail)}; {advice}"
+        case CutShort():
+            return "it was not measured to the end: it had not come back when the run ended"
+        case FewRequests(duration_s):
+            every = f"every request failed for {seconds(duration_s)}"
+            return f"it was not measured: {every}, but not every pod got one; raise --rate"
+        case Holdup(drain, duration_s, refusal):
+            return f"it held up {drain} for {seconds(duration_s)}. {refusal}".strip()
+        case _:
+            assert_never(detail)
+
+
+def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
+    match problem := stop.problem:
+        case NoFirstResponse(request, rejection):
+            what = "no write was acknowledged" if request == "write" else "no read succeeded"
+            text = f"{what} in {stop.waited_s:g} s before any fault; {request}s {_why(rejection)}"
+            return _joined(text, _last_logged(stop.object, record))
+        case NotReady(ready, desired, pod):
+            text = f"{ready} of {desired} replicas are ready"
+            text = f"{pod.name} is {describe_state(pod)}: {text}" if pod else text
+        case RequestsFail(reason):
+            text = f"requests {reason or 'fail'}"
+        case CheckFails() | Violation():
+            text = problem.text
+        case _:
+            assert_never(problem)
+    if stop.waited_s is None:
+        return text
+    why = why_not_ready(stop.object, record)
+    return _joined(f"{text} after {stop.waited_s:g} s", why, *_cannot_start(record, verdict))
+
+
+def _cannot_start(record: Record, verdict: RunVerdict) -> Iterator[str]:
+    """Quote the last crash in each workload that has a pod which is not ready at the end."""
+    pods = map(state_of, record.objects.get("pods", ()))
+    waiting = {pod.name for pod in pods if pod.state != READY}
+    last = {crash.workload: crash for crash in verdict.crashes if crash.pod in waiting}
+    return (_joined(describe_crash(crash), last_lines(crash)) for crash in last.values())
+
+
+def _wrong_writes(found: WrongWrites) -> str:
+    audit = found.audit
+
+    def describe(writes: Sequence[Write], fate: str) -> str:
+        first, last = writes[0], writes[-1]
+        count = f"{len(writes):,} of {audit.acknowledged:,} acknowledged writes"
+        if len(writes) == 1:
+            return f"{count} was {fate}: {first.value}, sent at {first.sent_s:.1f} s"
+        span = f"{first.value} at {first.sent_s:.1f} s to {last.value} at {last.sent_s:.1f} s"
+        return f"{count} were {fate}, from {span}"
+
+    fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
+    text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
+    if found.right:
+        wrong, right = (", ".join(map(_pod_name, side)) for side in (found.wrong, found.right))
+        return f"{text}. The replicas differ: the last read was wrong on {wrong}, right on {right}"
+    if len(audit.lost) == audit.acknowledged:
+        return f"{text}. If that is not so, check that the read's response has the values"
+    if len(audit.duplicated) == audit.acknowledged:
+        return f"{text}. If the read's response has each value several times, set read.occurrences"
+    return text
+
+
+def _last_logged(service: str, record: Record) -> str:
+    """Quote the log of a Service's pods, since a response seldom says why a request failed."""
+    pods = pods_by_workload(record.objects)
+    workloads = record.application.services.get(service, ())
+    names = {pod["metadata"]["name"] for name in workloads for pod in pods.get(name, ())}
+    for _, name, text in reversed(record.pod_logs):
+        if text.strip() and name.partition("/")[0] in names:
+            return f"{name} last logged: {printable(text.strip())}"
+    return ""
+
+
+def _why(rejection: Rejection) -> str:
+    return ": ".join(filter(None, rejection))
+
+
+def _silence(silence: Silence) -> str:
+    share = f"{silence.endpoints - silence.answering} of {silence.endpoints} "
+    return f"before any fault, {share if silence.answering else ''}requests {silence.reason}"
+
+
+def _pod_name(pod: str) -> str:
+    return pod.rpartition("/")[2]
+
+
+def _joined(*parts: str) -> str:
+    return "; ".join(filter(None, parts))
+
+
+# -- the machine, and warnings
+
+
+def describe_trouble(trouble: Trouble) -> str:
+    """Say what the machine did to a run, and what to do about it."""
+    match trouble:
+        case Stall(begin_s, end_s):
+            return f"{_stall(begin_s, end_s)}: {_LESS_BUSY}"
+        case Starvation():
+            return f"{_starvation(trouble)}: {_LESS_BUSY}"
+        case Unstartable(name, "unsupported", message):
+            advice = "--skip-idle runs it as a real process"
+            return f"{name} cannot run on virtual time: {message}; {advice}"
+        case Unstartable(name, "not created", message):
+            return f"this machine cannot start {name}: {message}"
+    return f"this machine lacks something that {trouble.container} needs: {trouble.message}"
+
+
+def _stall(begin_s: float, end_s: float) -> str:
+    return f"this machine held up the load for {seconds(end_s - begin_s)}, from {seconds(begin_s)}"
+
+
+def _starvation(found: Starvation) -> str:
+    return (
+        f"pods waited for a processor of this machine for {seconds(found.waited_s)} of the "
+        f"{seconds(found.duration_s)} in which {found.subject} was down"
+    )
+
+
+def _set_up_warnings(plan: Plan, record: Record) -> Iterator[str]:
+    if plan.rate and plan.rate != plan.load_rate:
+        yield f"--rate {plan.rate:g} could miss an outage, so --max-outage sends 1 request a second"
+    yield from ignored_annotations(
+        objects_of(plan.manifests),
+        lambda image: bool(record.real_nodes) or image in record.programs,
+    )
+    kills = (hit for hit in record.hits if hit.fault.name in ("kill", "crash"))
+    has_power_cut = any(record.application.zones.keys() & hit.targets for hit in kills)
+    yield from (_note(n) for n in record.notes if has_power_cut or not isinstance(n, SparedVolume))
+    for name, silence in record.silences.items():
+        if silence.answering:
+            yield f"{name}: {_silence(silence)}"
+
+
+def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[str]:
+    for each in record.injections:
+        # A generated fault may well affect nothing.
+        warnings = each.warnings if plan.schedule is not None or record.group else ()
+        yield from (f"{each.hit.fault}: {text}" for text in (*warnings, each.refusal) if text)
+    if verdict.is_history_undecided:
+        yield _UNDECIDED
+    yield from (_stall(*stall) for stall in record.stalls[:1])
+    yield from map(_starvation, verdict.starved)
+    if record.has_skipped and record.injections:
+        yield _KERNEL_TIMERS
+
+
+def _note(note: Note) -> str:
+    match note:
+        case Notice(text):
+            return text
+        case Unloaded(service, ""):
+            return f"{service} gets no load: it leads to none of the application's pods"
+        case Unloaded():
+            return f"{note.service} gets no load: {note.standby} is meant to have no pod"
+        case ScriptedProbe(probe):
+            return f"--probe {probe} only connects: its pods are scripted (see --images)"
+        case SimulatedClass(name, provisioner, kind):
+            return (
+                f"{provisioner} does not run, so the StorageClass {name} gets simulated "
+                f"{kind} volumes; its annotation {SIMULATED_VOLUMES} chooses the kind"
+            )
+        case Misplaced(name):
+            return f"the nodes of {name} do not follow the seed, so a fault of a node may miss it"
+        case SparedVolume(name, volume, cause):
+            if isinstance(cause, NoDisks):
+                why = _NO_DISKS[cause.cause] + cause.lacking
+            else:
+                why = _NO_DISKS[cause]
+            return f"a node's kill loses no unsynced write in the volume {volume} of {name}: {why}"
+        case _:
+            assert_never(note)

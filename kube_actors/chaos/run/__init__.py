@@ -1,0 +1,9 @@
+"""Runs a plan on a cluster, under load and faults, and records what happens.
+
+It waits for as long as the plan allows, and ends at the first problem that it cannot go on from.
+It neither judges nor words a result.
+"""
+
+from kube_actors.chaos.run.runner import ChaosRun
+
+__all__ = ["ChaosRun"]

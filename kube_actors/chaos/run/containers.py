@@ -1,0 +1,146 @@
+"""Follows every container: its log, its exit, and how long it waits for a processor."""
+
+import math
+from collections import deque
+from collections.abc import Iterator, Mapping
+from contextlib import aclosing, suppress
+from datetime import datetime
+from itertools import count
+from operator import itemgetter
+from typing import Final
+
+import anyio
+from anyio.abc import TaskGroup
+from attrs import evolve
+
+from kube_actors.api import Object
+from kube_actors.chaos.plan import Objects, name_of, pods_by_workload, state_of
+from kube_actors.chaos.record import CpuWait, Exit
+from kube_actors.cluster.faults import Machine
+from kube_actors.node.runtimes import (
+    ContainerRuntime,
+    HostProcesses,
+    LogQuery,
+    RuntimeRefused,
+)
+
+_LINES_MAX: Final = 100
+_CHARACTERS_MAX: Final = 500
+_EXIT_LINES: Final = 3
+_SAMPLE_S: Final = 5.0
+
+
+class Containers:
+    """The containers of one run. Their logs are read at the node, where no fault hides them.
+
+    Each result takes ``origin_s``, the event loop's time at the run's time 0.
+    """
+
+    def __init__(self, machines: Mapping[str, Machine], tasks: TaskGroup) -> None:
+        self._machines, self._tasks = machines, tasks
+        self._logs: dict[str, deque[tuple[float, str, str]]] = {}
+        self._running: dict[str, ContainerRuntime] = {}
+        self._created_s: dict[str, float] = {}
+        self._exits: dict[tuple[str, str, str], Exit] = {}
+        self._waits: list[CpuWait] = []
+
+    def follow(self, objects: Objects) -> None:
+        """Begin to read the containers that have started, and note those that have ended."""
+        for pod in objects.get("pods", ()):
+            uid = pod["metadata"]["uid"]
+            self._created_s.setdefault(uid, anyio.current_time())
+            self._note_exits(pod, objects)
+            machine = self._machines.get(f"node/{pod['spec'].get('nodeName')}")
+            if machine is None or machine.runtime is None:
+                continue
+            for status in machine.runtime.containers(uid):
+                if status.started_at and status.id not in self._logs:
+                    self._logs[status.id] = deque(maxlen=_LINES_MAX)
+                    name = f"{pod['metadata']['name']}/{status.name}"
+                    self._tasks.start_soon(self._read, machine.runtime, status.id, name)
+
+    def _note_exits(self, pod: Object, objects: Objects) -> None:
+        metadata, spec = pod["metadata"], pod["spec"]
+        for name, ended in _terminations(pod):
+            key = metadata["uid"], name, ended.get("containerID", "")
+            if key in self._exits:
+                continue
+            finished = ended.get("finishedAt")
+            init = (each for each in spec.get("initContainers", ()) if each["name"] == name)
+            self._exits[key] = Exit(
+                name_of(pod),
+                name,
+                next(iter(pods_by_workload({**objects, "pods": [pod]})), name_of(pod)),
+                state_of(pod).node,
+                self._created_s[metadata["uid"]],
+                datetime.fromisoformat(finished).timestamp() if finished else math.inf,
+                anyio.current_time(),
+                ended["exitCode"],
+                ended.get("reason", ""),
+                was_deleted="deletionTimestamp" in metadata,
+                is_server=next(init, spec).get("restartPolicy") == "Always",
+            )
+
+    async def _read(self, runtime: ContainerRuntime, container_id: str, name: str) -> None:
+        log, self._running[container_id] = self._logs[container_id], runtime
+        with suppress(OSError, RuntimeRefused):
+            async with aclosing(runtime.read_log(container_id, LogQuery(follow=True))) as chunks:
+                async for chunk in chunks:
+                    lines, now_s = chunk.decode(errors="replace").splitlines(), anyio.current_time()
+                    log.extend((now_s, name, line[:_CHARACTERS_MAX]) for line in lines)
+        del self._running[container_id]
+
+    async def watch_cpu(self) -> None:
+        """Sample the real pods' waits for a processor, until cancelled."""
+        from kube_actors.node.runtimes import cpu_waits
+
+        first_s = sampled_s = anyio.current_time()
+        before: dict[int, float] = {}
+        for number in count(1):
+            await anyio.sleep_until(first_s + number * _SAMPLE_S)
+            waits, now_s = cpu_waits(self._leaders()), anyio.current_time()
+            longest_s = max((s - before.get(thread, 0) for thread, s in waits.items()), default=0)
+            if longest_s > 0 and now_s > sampled_s:
+                self._waits.append(CpuWait(sampled_s, now_s, min(longest_s, now_s - sampled_s)))
+            before, sampled_s = waits, now_s
+
+    def _leaders(self) -> Iterator[int]:
+        for container_id, runtime in self._running.items():
+            if isinstance(runtime, HostProcesses) and (pid := runtime.pid(container_id)):
+                yield pid
+
+    def lines(self, origin_s: float) -> tuple[tuple[float, str, str], ...]:
+        """Return (time, container, line) in order."""
+        lines = sorted((line for log in self._logs.values() for line in log), key=itemgetter(0))
+        return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
+
+    def exits(self, origin_s: float, epoch_s: float) -> tuple[Exit, ...]:
+        """Return the exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
+        found = []
+        for (_, _, container_id), ended in self._exits.items():
+            lines = [text for _, _, text in self._logs.get(container_id, ()) if text.strip()]
+            found.append(
+                evolve(
+                    ended,
+                    created_s=ended.created_s - origin_s,
+                    ended_s=ended.ended_s - epoch_s,
+                    seen_s=ended.seen_s - origin_s,
+                    lines=tuple(lines[-_EXIT_LINES:]),
+                )
+            )
+        return tuple(found)
+
+    def cpu_waits(self, origin_s: float) -> tuple[CpuWait, ...]:
+        """Return the periods in which a real pod waited for a processor."""
+        return tuple(
+            CpuWait(wait.begin_s - origin_s, wait.end_s - origin_s, wait.waited_s)
+            for wait in self._waits
+        )
+
+
+def _terminations(pod: Object) -> Iterator[tuple[str, Object]]:
+    status = pod["status"]
+    for found in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
+        for state in (found.get("lastState", {}), found["state"]):
+            if "terminated" in state:
+                yield found["name"], state["terminated"]

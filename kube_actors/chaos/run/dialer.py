@@ -1,0 +1,210 @@
+"""Sends one request of the load to one pod, and says why it failed.
+
+On a simulated node, a bare connection sends no packets: it is decided from the faults of the link
+and the state of the container. That also works for scripted pods, which have no sockets.
+"""
+
+import re
+from collections.abc import Awaitable, Callable
+from functools import cached_property, partial
+from typing import Final, NamedTuple
+
+import anyio
+from anyio.abc import ByteStream
+
+from kube_actors.actor import Address, MemoryNetwork
+from kube_actors.api import Object
+from kube_actors.chaos.plan import REQUEST_S, Probe, name_of
+from kube_actors.chaos.record import (
+    NO_LOCAL_POD,
+    NODE_DOWN,
+    NOT_LISTENING,
+    REFUSED,
+    RESET,
+    STOPPED,
+    TIMED_OUT,
+)
+from kube_actors.cluster import Cluster
+from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import Pause
+from kube_actors.node.runtimes import ContainerState, ProbeKind, RunsPrograms
+from kube_actors.outbound import connect_tcp
+from kube_actors.simulation.network import Host, connect
+
+_SYN_TIMES_S: Final = (0.0, 1.0)
+_CLIENT: Final = Address("load")
+REAL, PROGRAM, SCRIPTED = "real", "program", "scripted"
+Talk = Callable[[ByteStream], Awaitable[str]]
+"""Uses a connection, and returns why that failed, or an empty string."""
+
+
+class Backend(NamedTuple):
+    """A port of a pod. With port 0, it only has to run and be reachable."""
+
+    pod: str
+    uid: str
+    node: str
+    ip: str
+    port: int
+    container: str
+    address: Address
+    kind: str
+
+
+class Dialer:
+    """A client outside the cluster, such as a load balancer. No NetworkPolicy applies to it."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        assert isinstance(cluster.system.network, MemoryNetwork)
+        self._cluster, self._links = cluster, cluster.system.network
+        self._machines = cluster.faults.machines
+        self._real = {spec.name for spec in cluster.config.nodes if spec.runtime != "simulated"}
+        runtimes: list[object] = [machine.runtime for machine in self._machines.values()]
+        self._programs: RunsPrograms | None = next(
+            (found for found in runtimes if isinstance(found, RunsPrograms)), None
+        )
+        self.has_real_proxy = bool(self._real)
+        self.has_link_faults = False
+        self._pauses: list[FaultHandle] = []
+        cluster.faults.listeners.append(self._faults_changed)
+
+    def _faults_changed(self, changed: FaultHandle) -> None:
+        active = self._cluster.faults.active
+        self._pauses = [handle for handle in active if isinstance(handle.fault, Pause)]
+        links = (handle for handle in active if handle.fault.spec.group == "network")
+        targets = (name for handle in links for name in handle.targets)
+        self.has_link_faults = any(name.startswith(("node/", "pod/")) for name in targets)
+
+    @cached_property
+    def _host(self) -> Host:
+        return self._cluster.outside_host(_CLIENT)
+
+    def kind_of(self, pod: Object, image: str) -> str:
+        """Return how an image of a pod runs: ``REAL``, ``PROGRAM`` or ``SCRIPTED``."""
+        if pod["spec"].get("nodeName") in self._real:
+            return REAL
+        return PROGRAM if self.runs(image) else SCRIPTED
+
+    def runs(self, image: str) -> bool:
+        """Check whether a simulated node runs a program for an image."""
+        return bool(self._programs and self._programs.runs(image))
+
+    def is_scripted(self, pod: Object, image: str) -> bool:
+        """Check whether an image of a pod runs no program."""
+        return self.kind_of(pod, image) == SCRIPTED
+
+    def is_up(self, node: str) -> bool:
+        """Check whether a node is running."""
+        return (machine := self._machines.get(node)) is not None and machine.runtime is not None
+
+    def backend(self, pod: Object, port: int) -> Backend:
+        """Describe a pod's port. It belongs to the container that declares it, or to the first."""
+        spec, name, ip = pod["spec"], name_of(pod), pod["status"].get("podIP", "")
+        container = max(
+            spec["containers"],
+            key=lambda found: port in [known["containerPort"] for known in found.get("ports", ())],
+        )
+        node, kind = spec["nodeName"], self.kind_of(pod, container["image"])
+        address = Address(f"sandbox/{node}/{ip}/{name.removeprefix('pod/')}")
+        uid = pod["metadata"]["uid"]
+        return Backend(name, uid, f"node/{node}", ip, port, container["name"], address, kind)
+
+    def sends_packets(self, backend: Backend, probe: Probe | None) -> bool:
+        """Check whether a request needs ``send``; otherwise ``decide`` gives its outcome."""
+        return backend.kind != SCRIPTED if probe else backend.kind == REAL and backend.port > 0
+
+    def decide(self, backend: Backend) -> tuple[str, float]:
+        """Return why a connection would fail now, or "", and how long that would take."""
+        reason = self._obstacle(backend)
+        if reason in (NODE_DOWN, TIMED_OUT, NO_LOCAL_POD):
+            return reason, REQUEST_S
+        handshake_s = self._handshake_s(backend.address)
+        return (TIMED_OUT, REQUEST_S) if handshake_s is None else (reason, handshake_s)
+
+    def is_down(self, backend: Backend) -> bool:
+        """Check whether a request is sure to fail now, whatever chance and the program do."""
+        is_cut = self.has_link_faults and self._links.is_cut(_CLIENT, backend.address)
+        return is_cut or bool(self._obstacle(backend))
+
+    def _handshake_s(self, address: Address) -> float | None:
+        """Return the time that the link's faults add to a connection; None if it times out."""
+        for sent_s in _SYN_TIMES_S:
+            out_s = self._links.transit_s(_CLIENT, address)
+            back_s = None if out_s is None else self._links.transit_s(address, _CLIENT)
+            if out_s is not None and back_s is not None and sent_s + out_s + back_s < REQUEST_S:
+                return sent_s + out_s + back_s
+        return None
+
+    def _obstacle(self, backend: Backend) -> str:
+        machine = self._machines.get(backend.node)
+        if machine is None or machine.runtime is None:
+            return NODE_DOWN
+        if not backend.uid:
+            return NO_LOCAL_POD
+        for handle in self._pauses:  # The kernel would accept the connection, but nothing answers.
+            if backend.pod in handle.remaining or backend.node in handle.remaining:
+                return TIMED_OUT
+        for status in machine.runtime.containers(backend.uid):
+            if status.name == backend.container and status.state is ContainerState.RUNNING:
+                break
+        else:
+            return STOPPED
+        if backend.kind == SCRIPTED:
+            now = self._cluster.faults.clocks.at(backend.node).now()
+            result = machine.runtime.scripted_probe(status.id, ProbeKind.READINESS, now)
+            return "" if result is None or result.success else NOT_LISTENING
+        if backend.kind == PROGRAM and backend.port and (host := self._host.find(backend.ip)):
+            return "" if host.bound("TCP", (backend.ip, backend.port)) else NOT_LISTENING
+        return ""
+
+    async def send(
+        self,
+        backend: Backend | None,
+        probe: Probe | None,
+        cluster_ip: str,
+        talk: Talk | None = None,
+        timeout_s: float = REQUEST_S,
+    ) -> str:
+        """Connect, send the probe's request if there is one, and return why that failed, or "".
+
+        Without a ``backend``, the probe goes to ``cluster_ip``, and a real proxy chooses the pod.
+        ``talk`` replaces the probe's request.
+        """
+        known = self._obstacle(backend) if backend else ""
+        dial: Callable[[], Awaitable[ByteStream]]
+        if backend is None:
+            assert probe is not None
+            dial = partial(connect_tcp, cluster_ip, probe.port)
+        elif backend.kind == PROGRAM:
+            dial = partial(connect, self._host, backend.ip, backend.port)
+        else:
+            dial = partial(connect_tcp, backend.ip, backend.port)
+        try:
+            with anyio.fail_after(timeout_s):
+                if backend and backend.kind == REAL and self.has_link_faults:
+                    # Packets from this machine meet the faults of a pod, but not those of its node.
+                    handshake_s = self._handshake_s(Address(backend.node))
+                    await anyio.sleep(timeout_s if handshake_s is None else handshake_s)
+                    if handshake_s is None:
+                        return known or TIMED_OUT
+                async with await dial() as stream:
+                    if talk:
+                        return await talk(stream)
+                    return await _get(stream, probe) if probe else known
+        except ConnectionRefusedError:
+            return known or (NOT_LISTENING if backend else REFUSED)
+        except (ConnectionError, anyio.BrokenResourceError, anyio.EndOfStream):
+            return known or RESET
+        except OSError:
+            return known or TIMED_OUT
+
+
+async def _get(stream: ByteStream, probe: Probe) -> str:
+    request = f"GET {probe.path} HTTP/1.1\r\nHost: {probe.service}\r\nConnection: close\r\n\r\n"
+    await stream.send(request.encode())
+    head = b""
+    while len(head) < len(b"HTTP/1.1 200"):
+        head += await stream.receive()
+    if (status := re.match(rb"HTTP/1\.[01] (\d{3})", head)) is None:
+        return "got no HTTP response"
+    return "" if 200 <= int(status[1]) < 400 else f"got status {int(status[1])}"

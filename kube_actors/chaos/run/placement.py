@@ -1,0 +1,110 @@
+"""Makes the first placement of real pods follow the seed.
+
+In real time, the order in which pods reach the scheduler varies, and so would their nodes. So the
+manifests are first applied on virtual time, and a scheduler plugin repeats the result.
+"""
+
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Final
+
+import anyio
+
+from kube_actors.api import Object, StatusError, UnknownKind
+from kube_actors.campaign.runner import ClusterRun
+from kube_actors.chaos.plan import Application
+from kube_actors.chaos.record import Misplaced
+from kube_actors.client import Client
+from kube_actors.cluster import Cluster, NodeSpec, Timings
+from kube_actors.scheduler import NodeView, SchedulerPlugin
+
+Slots = Counter[tuple[str, str]]
+"""The number of pods by their identity across runs, and their node."""
+_STEP_S: Final = 20
+_STEPS_MAX: Final = 30
+
+
+def _identity(pod: Object) -> str:
+    """Name a pod by what does not change between runs. A ReplicaSet's pods are interchangeable."""
+    metadata = pod["metadata"]
+    is_named = "statefulset.kubernetes.io/pod-name" in (metadata.get("labels") or {})
+    name = metadata["name"] if is_named else metadata.get("generateName") or metadata["name"]
+    return f"{metadata['namespace']}/{name}"
+
+
+def _slots(pods: Iterable[Object]) -> Slots:
+    return Counter((_identity(pod), node) for pod in pods if (node := pod["spec"].get("nodeName")))
+
+
+class Rehearsal(ClusterRun[Slots]):
+    """Places the pods that ``apply`` creates on simulated copies of ``nodes``."""
+
+    def __init__(
+        self, seed: int, nodes: Sequence[NodeSpec], apply: Callable[[Client], Awaitable[None]]
+    ) -> None:
+        super().__init__(seed)
+        self._nodes, self._apply = nodes, apply
+        self._slots: Slots = Counter()
+
+    def make_cluster(self) -> Cluster:
+        """Return a cluster with the same names, labels and capacities."""
+        nodes = [
+            NodeSpec("simulated", node.name, node.labels, node.cpu, node.memory, node.pods)
+            for node in self._nodes
+        ]
+        return Cluster(1, nodes, timings=Timings(lazy_leases=True))
+
+    async def set_up(self) -> None:
+        """Apply the manifests, and wait until no further pod is placed."""
+        try:
+            await self._apply(self.cluster.client)
+        except (StatusError, UnknownKind, ValueError):
+            return  # The real run reports it, unless only real pods can accept these manifests.
+        for _ in range(_STEPS_MAX):
+            await anyio.sleep(_STEP_S)
+            before, self._slots = self._slots, _slots(await self.cluster.client.items("pods"))
+            if self._slots == before:
+                return
+
+    async def disturb(self) -> None:
+        """Inject no fault."""
+
+    async def recover(self) -> None:
+        """Wait for nothing."""
+
+    def outcome(self) -> Slots:
+        """Return the placement."""
+        return self._slots
+
+
+class Placement:
+    """Steers pods to the nodes of a rehearsal, until ``finish``. Filters still apply."""
+
+    def __init__(self, slots: Slots) -> None:
+        self._planned, self._free = slots, slots.copy()
+        self.plugin = SchedulerPlugin(
+            "SeededPlacement",
+            score=self._score,
+            weight=100,
+            reserve=self._take,
+            unreserve=self._give,
+        )
+
+    def _score(self, pod: Object, node: NodeView) -> float:
+        return 100 if self._free[_identity(pod), node.name] > 0 else 0
+
+    def _take(self, pod: Object, node: NodeView) -> None:
+        self._free[_identity(pod), node.name] -= 1
+
+    def _give(self, pod: Object, node: NodeView) -> None:
+        if self._planned:
+            self._free[_identity(pod), node.name] += 1
+
+    def finish(self, app: Application) -> list[Misplaced]:
+        """Leave later pods to the scheduler. Returns the workloads that went elsewhere."""
+        planned, self._planned, self._free = self._planned, Counter(), Counter()
+        return [
+            Misplaced(name)
+            for name, workload in app.workloads.items()
+            if _slots(workload.pods) - planned
+        ]

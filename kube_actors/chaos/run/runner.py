@@ -1,0 +1,394 @@
+"""One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
+
+import logging
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
+from functools import partial
+from random import Random
+from typing import Any, Final
+
+import anyio
+from anyio.abc import TaskStatus
+from attrs import evolve
+
+from kube_actors.api import StatusError, containers_of
+from kube_actors.campaign import Check, check_failure, find_unknown_name
+from kube_actors.campaign.runner import ClusterRun, CoalescingLoop, settle
+from kube_actors.chaos.plan import (
+    READY,
+    Application,
+    Experiment,
+    Objects,
+    Plan,
+    Requests,
+    combination,
+    pods_by_workload,
+    replica_counts,
+    rolling_workloads,
+    state_of,
+)
+from kube_actors.chaos.record import (
+    CheckFails,
+    Hit,
+    Injection,
+    NoDisks,
+    Note,
+    Notice,
+    NotReady,
+    Phase,
+    Problem,
+    Record,
+    RequestsFail,
+    Stop,
+    Withheld,
+)
+from kube_actors.chaos.run.checks import changed_object, offender
+from kube_actors.chaos.run.containers import Containers
+from kube_actors.chaos.run.dialer import Dialer
+from kube_actors.chaos.run.load import Load, require_port
+from kube_actors.chaos.run.placement import Placement, Rehearsal
+from kube_actors.chaos.run.real_pods import (
+    pod_faults,
+    real_nodes,
+    spared_volumes,
+    use_disks,
+    write_back,
+)
+from kube_actors.chaos.run.storage import simulate_provisioners
+from kube_actors.chaos.run.subjects import await_answers, choose_subjects
+from kube_actors.chaos.run.timelines import Timelines
+from kube_actors.chaos.run.writer import ReadsLeft, Writer
+from kube_actors.client import Client, objects_of
+from kube_actors.cluster import Cluster, Timings
+from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import (
+    Drain,
+    Entry,
+    RolloutRestart,
+    Schedule,
+    UnknownTarget,
+    UnsupportedFault,
+)
+from kube_actors.host import is_skipping, real_time_only, skipped_time, skipping_status
+
+_TAIL_S: Final = 1.0
+_STABLE_S: Final = 10.0
+_AUTOSCALER_S: Final = 20.0
+
+
+async def _apply(plan: Plan, client: Client) -> None:
+    """Apply the manifests, after the namespaces that they use and do not define."""
+    manifests = objects_of(plan.manifests)
+    used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in manifests}
+    for name in sorted(used - {"default"}, key=str):
+        await client.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    await client.apply(plan.manifests, namespace=plan.namespace)
+    for probe in plan.probes:
+        require_port(probe, await client.get("services", probe.service, probe.namespace))
+    for request in (plan.requests.write, plan.requests.read) if plan.requests else ():
+        target = request.target
+        try:
+            service = await client.get("services", target.service, target.namespace)
+        except StatusError as error:
+            raise ValueError(f"--requests: {target}: {error.message}") from None
+        require_port(target, service, "--requests:")
+
+
+class ChaosRun(ClusterRun[Record]):
+    """The run of a plan, which only records. A fork from its checkpoint takes an ``experiment``.
+
+    ``reads_left_s`` says when the final reads of ``plan.requests`` may end.
+    """
+
+    def __init__(
+        self, plan: Plan, seed: int, reads_left_s: ReadsLeft, experiment: Experiment | None = None
+    ) -> None:
+        super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
+        self._plan, self._reads_left_s, self._experiment = plan, reads_left_s, experiment
+        self._record = Record(seed, group=experiment.group if experiment else "")
+        self._phase: Phase = "start"
+        self._notes: list[Note] = []
+        self._timelines = Timelines()
+        self._before: Objects = {}
+        self._writer: Writer | None = None
+        self._placement: Placement | None = None
+        # A rehearsal would override the choices of a scheduler that the user has configured.
+        if plan.real_time and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
+            nodes = self.make_cluster().config.nodes
+            self._placement = Placement(Rehearsal(seed, nodes, partial(_apply, plan)).execute())
+
+    def _add(self, **observations: Any) -> None:
+        self._record = evolve(self._record, **observations)
+
+    def make_cluster(self) -> Cluster:
+        """Return the plan's cluster."""
+        plan = self._plan
+        arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
+        arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
+        is_fast = plan.skip_idle or not plan.real_time
+        arguments["timings"] = evolve(arguments["timings"], lazy_leases=is_fast)
+        if self._placement:
+            plugins = arguments.get("scheduler_plugins", ())
+            arguments["scheduler_plugins"] = [*plugins, self._placement.plugin]
+        return Cluster(**arguments)
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main``, on skipped time if the plan asks for that."""
+        if not self._plan.skip_idle:
+            super().drive(main)
+            return
+        with (
+            skipped_time(lambda text: self._notes.append(Notice(text))),
+            nullcontext() if self._plan.jumps else real_time_only(),
+        ):
+            if is_skipping() and self.backend == "asyncio":
+                anyio.run(main, backend_options={"loop_factory": CoalescingLoop})
+            else:
+                super().drive(main)
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Also keep each note on what virtual time does not simulate."""
+        super().logged(record)
+        if text := getattr(record, "not_simulated", ""):
+            self._notes.append(Notice(text))
+
+    async def set_up(self) -> None:
+        """Apply the manifests, and wait until they are ready."""
+        plan, cluster, manifests = self._plan, self.cluster, objects_of(self._plan.manifests)
+        self._mirror, self._dialer = cluster.mirror(), Dialer(cluster)
+        lag_s = cluster.config.timings.endpoint_lag_s
+        self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))
+        self._containers = Containers(cluster.faults.machines, self.tasks)
+        cluster.faults.listeners.append(self._load.wake)
+        if cluster.monitor:
+            cluster.monitor.subscribe(lambda found: self._stop_for(found, found.object))
+        nodes = real_nodes(cluster)
+        no_disks: NoDisks | None = NoDisks("real time")
+        if nodes:
+            self.tasks.start_soon(self._containers.watch_cpu)
+        if nodes and plan.skip_idle:
+            no_disks = await use_disks(cluster.client, nodes, manifests)
+        await _apply(plan, cluster.client)
+        if not nodes:
+            has_programs = bool(plan.cluster.get("images"))
+            self._notes += await simulate_provisioners(
+                cluster.client, manifests, has_programs=has_programs
+            )
+        await self._await_start()
+        left_out, uneven = await self._await_services()
+        app = Application.of(objects := self._mirror.objects())
+        self._add(application=app, real_pod_faults=pod_faults(cluster))
+        if self._placement:
+            self._notes += self._placement.finish(app)
+        if nodes:
+            self._notes += spared_volumes(app, objects, no_disks)
+        if nodes and plan.skip_idle:
+            await self.tasks.start(write_back, cluster)
+        if plan.requests:
+            await self._begin_writes(plan.requests)
+        self._load.aim(app, plan.probes, self._mirror.objects(), left_out=left_out, partial=uneven)
+        self._add(scripted=self._scripted())
+
+    async def _await_start(self) -> None:
+        await self.tasks.start(self._follow)
+        objects = self._mirror.objects()
+        if misspelt := find_unknown_name((*self._plan.always, *self._plan.expect), objects):
+            raise ValueError(misspelt)
+        self._mirror.on_change = self._follow_containers
+        if objects.get("horizontalpodautoscalers"):  # It may not have set its minimum yet.
+            await anyio.sleep(_AUTOSCALER_S)
+        await self._settle(self._plan.always)
+
+    async def _follow(self, task_status: TaskStatus[None]) -> None:
+        async with self._mirror.following():
+            await self._mirror.catch_up()
+            task_status.started()
+            await anyio.sleep_forever()
+
+    def _scripted(self) -> frozenset[str]:
+        return frozenset(
+            container["image"]
+            for pod in self._mirror.objects().get("pods", ())
+            for container in pod["spec"]["containers"]
+            if self._dialer.is_scripted(pod, container["image"])
+        )
+
+    async def _await_services(self) -> tuple[set[str], set[str]]:
+        """Wait until the Services answer. Returns those to leave out, and the uneven ones."""
+        plan, objects = self._plan, self._mirror.objects
+        subjects = choose_subjects(plan, objects(), self._dialer)
+        self._notes += subjects.notes
+        silent, waited_s = await await_answers(plan, subjects.services, self._load, objects)
+        silences = {name: silence for (name, probe), silence in silent.items() if not probe}
+        self._add(silences=silences, excluded=tuple(plan.excluded_services))
+        for (_, probe), silence in silent.items():
+            if probe:
+                self._stop_for(RequestsFail(silence.reason), str(probe), round(waited_s))
+                await anyio.sleep_forever()
+        uneven = {name for name, silence in silences.items() if silence.answering}
+        return subjects.left_out | (silences.keys() - uneven), uneven
+
+    async def _begin_writes(self, requests: Requests) -> None:
+        target, objects = requests.write.target, self._mirror.objects()
+        for probe in dict.fromkeys((target, requests.read.target)):
+            self._load.route(probe, self._record.application, objects)
+        # A UID follows the seed on virtual time, and is new in each real run.
+        service = await self.cluster.client.get("services", target.service, target.namespace)
+        tag = service["metadata"]["uid"][:6]
+        self._writer = Writer(requests, self._load, tag, lambda: self.now_s)
+        self._load.add_writes(target, self._writer.write)
+        if problem := await self._writer.begin(self._plan.first_write_timeout_s):
+            self._stop_for(problem, target.service_name, self._plan.first_write_timeout_s)
+            await anyio.sleep_forever()
+
+    async def disturb(self) -> None:
+        """Inject the faults while the load runs, and heal them."""
+        plan, self._phase = self._plan, "faults"
+        schedule = self._choose_schedule()
+        self._add(schedule=schedule)
+        self._mirror.on_change = self._changed
+        self._changed({"pods"})
+        self.tasks.start_soon(self._load.run, self.tasks)
+        self.tasks.start_soon(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
+        if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
+            self.tasks.start_soon(self._timelines.watch_drains, self)
+        endless = any(
+            entry.for_s is None and entry.fault.spec.lasting for entry in schedule.entries
+        )
+        await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _TAIL_S))
+
+    def _choose_schedule(self) -> Schedule:
+        if experiment := self.checkpoint() or self._experiment:
+            self._add(group=experiment.group, is_preparation=experiment.is_preparation)
+            return experiment.schedule
+        if self._plan.schedule is not None:
+            return self._plan.schedule
+        record, masters = self._record, self.cluster.config.masters
+        app, inside = record.application, record.real_pod_faults
+        return combination(self._plan, self.seed, app, masters, record.scripted, inside)
+
+    async def recover(self) -> None:
+        """Wait for the rollouts that the faults began and until all is well, then read back."""
+        plan, self._phase = self._plan, "recovery"
+
+        async def unfinished() -> list[str]:
+            names = rolling_workloads(self._mirror.objects())
+            return [name for name in names if name in self._timelines.pods]
+
+        if any(isinstance(entry.fault, RolloutRestart) for entry in self._record.schedule.entries):
+            names = await settle(unfinished, timeout_s=plan.recover_s, stable_s=0)
+            self._add(unfinished=tuple(names or ()))
+        await self._settle(plan.expect)
+        if self._writer:
+            self._load.stop()
+            self._add(writes=await self._writer.read_back(plan.read_timeout_s, self._reads_left_s))
+
+    def inject(self, entry: Entry) -> FaultHandle:
+        """Inject one entry, and record it if the injector rejects it."""
+        try:
+            return super().inject(entry)
+        except (UnknownTarget, UnsupportedFault) as error:
+            withheld = Withheld(entry, isinstance(error, UnsupportedFault), str(error))
+            self._add(withheld=(*self._record.withheld, withheld))
+            raise
+
+    def outcome(self) -> Record:
+        """Collect the observations."""
+        cluster, timelines, objects = self.cluster, self._timelines, self._mirror.objects()
+        end_s = self.now_s
+        origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
+        images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
+        events = list(self._mirror.resources.get(("", "events"), {}).values())
+        notices = map(Notice, skipping_status().notes if self._plan.skip_idle else ())
+        return evolve(
+            self._record,
+            end_s=end_s,
+            epoch_s=epoch_s,
+            objects={**objects, "events": events},
+            injections=tuple(self._injections(end_s)),
+            totals=self.evidence(),
+            ready=timelines.ready,
+            pods=timelines.pods,
+            holdups=timelines.holdups,
+            exits=self._containers.exits(origin_s, epoch_s),
+            lost_pods=tuple(self._lost_pods(objects)),
+            traffic=self._load.traffic(),
+            requests=timelines.requests | self._load.probe_requests(),
+            properties=tuple(cluster.properties.results),
+            history=cluster.properties.history(),
+            has_monitor=bool(cluster.monitor),
+            refusals=tuple(cluster.scripted_refusals()),
+            pod_logs=self._containers.lines(origin_s),
+            errors=tuple(self.errors),
+            stalls=tuple(self._load.stalls),
+            cpu_waits=self._containers.cpu_waits(origin_s),
+            real_nodes=frozenset(node.name for node in real_nodes(cluster)),
+            programs=frozenset(filter(self._dialer.runs, images)),
+            scripted=self._scripted() if self._phase == "start" else self._record.scripted,
+            has_skipped=self._plan.skip_idle and self._plan.jumps and is_skipping(),
+            notes=(*self._notes, *notices),
+        )
+
+    def _injections(self, end_s: float) -> list[Injection]:
+        found = []
+        for each in self.injections.values():
+            handle, until_s = each.handle, end_s if each.end_s is None else each.end_s
+            hit = Hit(each.begin_s, until_s, handle.fault, (*handle.targets, *handle.peers))
+            found.append(Injection(hit, str(handle), tuple(handle.warnings), handle.error))
+        return found
+
+    def _stop_for(self, problem: Problem, obj: str, waited_s: float | None = None) -> None:
+        if self._record.stop is None:
+            context = self._mirror.revision, self.cluster.faults.suspects()
+            self._add(stop=Stop(problem, obj, self._phase, self.now_s, waited_s, *context))
+        self.stop()
+
+    def _changed(self, plurals: set[str]) -> None:
+        objects = self._mirror.objects()
+        self._timelines.changed(self.now_s, plurals, objects, self._record.application)
+        if "pods" in plurals:
+            self._load.pods_changed(objects)
+            self._containers.follow(objects)
+        if "endpointslices" in plurals:
+            self._load.endpoints_changed(objects)
+        # No manifest can keep a pod ready through a restart of all.
+        always = () if self._record.is_preparation else self._plan.always
+        if text := check_failure(always, objects):
+            self._stop_for(CheckFails(text), changed_object(self._before, objects))
+        self._before = objects
+
+    def _follow_containers(self, plurals: set[str]) -> None:
+        if "pods" in plurals:
+            self._containers.follow(self._mirror.objects())
+
+    async def _settle(self, checks: Sequence[Check]) -> None:
+        async def problem() -> tuple[Problem, str] | None:
+            return self._problem(checks)
+
+        timeout_s = self._plan.recover_s
+        if found := await settle(problem, timeout_s=timeout_s, stable_s=_STABLE_S):
+            obj = found[1] or offender(checks, self._mirror.objects())
+            self._stop_for(found[0], obj, timeout_s)
+            await anyio.sleep_forever()
+
+    def _lost_pods(self, objects: Objects) -> list[str]:
+        """Return the bare pods that the sweep has deleted, which are not waited for."""
+        counts = replica_counts(objects) if self._record.group else self._timelines.ready
+        return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]
+
+    def _problem(self, checks: Sequence[Check]) -> tuple[Problem, str] | None:
+        """Return what is not well, and with which object."""
+        objects = self._mirror.objects()
+        counts, lost = replica_counts(objects), self._lost_pods(objects)
+        for name in {**self._timelines.ready, **counts}:
+            ready, desired = counts.get(name, (0, 1))
+            if ready < desired and name not in lost:
+                pods = map(state_of, pods_by_workload(objects).get(name, ()))
+                pod = next((pod for pod in pods if pod.state != READY), None)
+                return NotReady(ready, desired, pod), name
+        writes = self._timelines.requests.get("API")
+        if writes and not writes[-1][2]:
+            return RequestsFail(), "API"
+        if failing := self._load.failing(lost):
+            return RequestsFail(failing[0]), failing[1]
+        return (CheckFails(text), "") if (text := check_failure(checks, objects)) else None

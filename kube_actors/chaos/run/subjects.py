@@ -1,0 +1,100 @@
+"""The Services that a chaos test measures, and the wait until they answer."""
+
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
+
+import anyio
+
+from kube_actors.chaos.plan import (
+    Application,
+    Objects,
+    Plan,
+    Probe,
+    slices_by_service,
+    standby_services,
+)
+from kube_actors.chaos.record import Note, ScriptedProbe, Silence, Unloaded
+from kube_actors.chaos.run.dialer import SCRIPTED, Dialer
+from kube_actors.chaos.run.load import Load
+
+Subject = tuple[str, Probe | None]
+"""The name of a Service, and the probe that it gets in place of bare connections."""
+_ENDPOINTS_S: Final = 30.0
+"""The time for a program to elect a leader and make it the endpoint, once all pods are ready."""
+_LISTEN_S: Final = 60.0
+_PERIOD_S_MAX: Final = 5.0
+
+
+class Subjects(NamedTuple):
+    """The Services to measure, those left out with their workloads, and notes on them."""
+
+    services: list[Subject]
+    left_out: set[str]
+    notes: list[Note]
+
+
+def choose_subjects(plan: Plan, objects: Objects, dialer: Dialer) -> Subjects:
+    """Choose each Service but those that lead out of the cluster, or are meant to have no pod.
+
+    Raises:
+        ValueError: An excluded Service does not exist, or has a probe or the writes.
+    """
+    app, notes = Application.of(objects), list[Note]()
+    probed = {probe.service_name for probe in plan.probes}
+    written = plan.requests and plan.requests.write.target.service_name
+    excluded: set[str] = set()
+    for text, name in zip(plan.excluded, plan.excluded_services, strict=True):
+        if name not in app.specs:
+            raise ValueError(f"--exclude {text}: there is no {name}")
+        if name in probed or name == written:
+            raise ValueError(f"--exclude {text}: --probe or --requests names the same Service")
+        excluded |= {name, *app.services.get(name, ())}
+    services: list[Subject] = [(probe.service_name, probe) for probe in plan.probes]
+    standby = standby_services(objects)
+    slices = slices_by_service(objects)
+    with_endpoints = {name for name in slices if any(s.get("endpoints") for s in slices[name])}
+    for name, spec in sorted(app.specs.items()):
+        is_builtin = name == "service/default/kubernetes" or name.startswith("service/kube-system/")
+        if name in probed | excluded or (is_builtin and name not in app.services):
+            continue
+        if name not in app.services and (spec["type"] == "ExternalName" or name in with_endpoints):
+            notes.append(Unloaded(name))
+        elif name in standby and name not in with_endpoints and name != written:
+            notes.append(Unloaded(name, standby[name]))
+            excluded.add(name)
+        else:
+            services.append((name, None))
+    for probe in plan.probes:
+        workloads = (app.workloads[name] for name in app.services.get(probe.service_name, ()))
+        pods = [pod for workload in workloads for pod in workload.pods]
+        kinds = {dialer.kind_of(pod, c["image"]) for pod in pods for c in pod["spec"]["containers"]}
+        if kinds == {SCRIPTED}:
+            notes.append(ScriptedProbe(probe))
+    return Subjects(services, excluded, notes)
+
+
+def patience_s(plan: Plan, probe: Probe | None, silence: Silence) -> float:
+    """Return how long to wait for a Service. A program's time is spent only if a check needs it."""
+    if probe or silence.is_scripted:
+        return plan.recover_s
+    if not silence.endpoints:
+        return min(_ENDPOINTS_S, plan.recover_s)
+    is_needed = plan.limits.on_requests and not silence.answering
+    return plan.recover_s if is_needed else min(_LISTEN_S, plan.recover_s)
+
+
+async def await_answers(
+    plan: Plan, subjects: Sequence[Subject], load: Load, objects: Callable[[], Objects]
+) -> tuple[dict[Subject, Silence], float]:
+    """Wait until each endpoint has answered. Returns the subjects that did not, and the time."""
+    began_s = anyio.current_time()
+    while True:
+        current = objects()
+        app, silent = Application.of(current), {}
+        for name, probe in subjects:
+            if name in app.specs and (silence := await load.try_out(name, probe, app, current)):
+                silent[name, probe] = silence
+        waited_s, subjects = anyio.current_time() - began_s, list(silent)
+        if all(waited_s >= patience_s(plan, key[1], found) for key, found in silent.items()):
+            return silent, waited_s
+        await anyio.sleep(min(1 + waited_s // 30, _PERIOD_S_MAX))

@@ -1,0 +1,17 @@
+"""Chooses the runs of a chaos test, and takes each through the stages.
+
+It makes the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
+"""
+
+from kube_actors.chaos.search.seeds import Interrupted, conclude, run_once, run_seed
+from kube_actors.chaos.search.sweep import run_seeds, run_sweep, try_remedies
+
+__all__ = [
+    "Interrupted",
+    "conclude",
+    "run_once",
+    "run_seed",
+    "run_seeds",
+    "run_sweep",
+    "try_remedies",
+]

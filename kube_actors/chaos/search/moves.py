@@ -1,0 +1,109 @@
+"""The second part of the sweep: kills of the nodes and zones into which pods have moved. Pure."""
+
+from collections.abc import Collection, Iterator, Sequence
+from random import Random
+from typing import Final, NamedTuple
+
+from kube_actors import faults
+from kube_actors.chaos.plan import (
+    Domain,
+    Experiment,
+    Plan,
+    count_ready,
+    fatal_loss,
+    first_share,
+    fullest,
+    is_wanted,
+    kill_duration_s,
+    may_drift,
+)
+from kube_actors.chaos.report import Result
+from kube_actors.faults import Entry, Schedule
+
+MOVED: Final = "moved pods"
+_ROLLOUTS: Final = "rollouts"
+_REPEATS: Final = 4
+_KILLS_MAX: Final = 2
+_SETTLED_S: Final = 10.0
+"""The time at the end of a run in which all was well."""
+
+
+class _Crowd(NamedTuple):
+    """After ``entries``, at ``time_s``, a domain has more of a workload's pods than at first."""
+
+    workload: str
+    domain: Domain
+    is_fatal: bool
+    entries: tuple[Entry, ...]
+    time_s: float
+
+
+def moves_pods(group: str) -> bool:
+    """Check whether the experiments of a group leave pods on other nodes."""
+    return group == "drain" or group.startswith("rollout")
+
+
+def more_rollouts(plan: Plan, results: Sequence[Result]) -> list[Experiment]:
+    """Return a run that repeats the rollouts that may undo a spread, if the first ones did not."""
+    crowded = {crowd.workload for result in results for crowd in _crowds(result) if crowd.is_fatal}
+    runs = {
+        name: result
+        for result in results
+        for name, workload in result.application.workloads.items()
+        if result.group == f"rollout {name}" and may_drift(workload) and name not in crowded
+        if not (result.violation or result.unfinished)
+    }
+    if not (runs and is_wanted("kill", plan.faults)):
+        return []
+    period_s = round(max(result.end_s for result in runs.values()) - _SETTLED_S / 2, 2)
+    fault = faults.RolloutRestart(list(runs))
+    entries = [Entry(round(1 + number * period_s, 2), fault) for number in range(_REPEATS)]
+    return [Experiment(_ROLLOUTS, Schedule(entries), is_preparation=True)]
+
+
+def kills_after_moves(
+    plan: Plan, results: Sequence[Result], groups: Collection[str] = ()
+) -> list[Experiment]:
+    """Return runs that repeat a move, and then kill a domain that has come to hold too many pods.
+
+    A run is deterministic, so the pods move as before. If ``groups`` asks for these runs, to try a
+    remedy, there is one even if no domain holds too many.
+    """
+    if not is_wanted("kill", plan.faults):
+        return []
+    crowds = [crowd for result in results for crowd in _crowds(result)]
+    fatal = [crowd for crowd in crowds if crowd.is_fatal]
+    chosen: list[_Crowd] = []
+    while fatal and len(chosen) < _KILLS_MAX:
+        covered = [{c.workload for c in fatal if _same_kill(c, crowd)} for crowd in fatal]
+        most = max(covered, key=len)
+        chosen.append(fatal[covered.index(most)])
+        fatal = [crowd for crowd in fatal if crowd.workload not in most]
+    if MOVED in groups and not chosen:
+        chosen = sorted(crowds, key=lambda crowd: -crowd.domain.pods)[:1]
+    random = Random(f"{results[0].seed}/moves")
+    kills = (
+        Entry(round(c.time_s, 2), faults.Kill(c.domain.target), kill_duration_s(plan, random))
+        for c in chosen
+    )
+    pairs = zip(chosen, kills, strict=True)
+    return [Experiment(MOVED, Schedule([*crowd.entries, kill])) for crowd, kill in pairs]
+
+
+def _same_kill(one: _Crowd, other: _Crowd) -> bool:
+    return (one.entries, one.domain.name) == (other.entries, other.domain.name)
+
+
+def _crowds(result: Result) -> Iterator[_Crowd]:
+    """Yield each workload's fullest node and zone after each move of a run."""
+    if not moves_pods(result.group) or result.unfinished or result.violation:
+        return
+    entries, zones = result.schedule.entries, result.application.zones
+    ends_s = [*(entry.at_s - 0.01 for entry in entries[1:]), result.end_s - 0.01]
+    for count, time_s in enumerate(ends_s, 1):
+        for name, workload in result.application.workloads.items():
+            pods, limit = result.pods_at((name,), time_s), fatal_loss(workload)
+            is_settled = count_ready(pods) == len(pods) == workload.replicas
+            for domain in fullest(pods, zones) if is_settled else ():
+                is_new = first_share(workload, zones, is_zone=domain.is_zone) < limit
+                yield _Crowd(name, domain, is_new and domain.pods >= limit, entries[:count], time_s)

@@ -1,0 +1,93 @@
+"""The runs of one seed: the first, and those that repeat or minimize its failure."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors.campaign import minimize
+from kube_actors.chaos.judge import judge_run, reads_left_s
+from kube_actors.chaos.plan import Experiment, Plan
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.report import Result, result_of
+from kube_actors.chaos.run import ChaosRun
+from kube_actors.faults import Entry, Schedule
+
+_SHRINK_RUNS_MAX: Final = 20
+_REPEATS: Final = 2
+
+
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C came while a failure was repeated or minimized. ``result`` is the failing run."""
+
+    def __init__(self, result: Result) -> None:
+        super().__init__()
+        self.result = result
+
+
+@contextmanager
+def _keeping(result: Result) -> Iterator[None]:
+    try:
+        yield
+    except KeyboardInterrupt:
+        raise Interrupted(result) from None
+
+
+def run_once(plan: Plan, seed: int) -> Result:
+    """Run a chaos test once in a new cluster, with the given random seed.
+
+    Raises ValueError or StatusError if the plan is invalid.
+    """
+    return conclude(plan, new_run(plan, seed).execute())
+
+
+def new_run(plan: Plan, seed: int, experiment: Experiment | None = None) -> ChaosRun:
+    """Return a run that asks the judge when its final reads may end."""
+    return ChaosRun(plan, seed, reads_left_s, experiment)
+
+
+def conclude(plan: Plan, record: Record, *, may_miss: bool = False) -> Result:
+    """Judge a record, and put the verdict into words. Raises ValueError as ``judge_run`` does."""
+    return result_of(plan, record, judge_run(plan, record, may_miss=may_miss))
+
+
+def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
+    """Run a chaos test with one seed and, if it fails, minimize its fault schedule.
+
+    Returns the smallest failing run that was found. A run in real time is repeated instead.
+    """
+    result = run_once(plan, seed)
+    result = repeated(plan, result, partial(run_once, plan, seed))
+    if (found := result.violation) is None or plan.real_time or result.set_up_error or not shrink:
+        return result
+
+    def reproduce(entries: tuple[Entry, ...]) -> Result | None:
+        try:
+            again = run_once(evolve(plan, schedule=Schedule(entries)), seed)
+        except ValueError:
+            return None
+        return again if again.violation and again.violation.invariant == found.invariant else None
+
+    def shorter(entry: Entry) -> Entry | None:
+        for_s = entry.for_s or 0
+        return evolve(entry, for_s=round(for_s / 2, 2)) if for_s > 2 else None
+
+    entries = result.schedule.entries
+    with _keeping(result):
+        least = minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX)
+    return least.failure
+
+
+def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
+    """If a run failed, ``run`` it again as often as the plan says, and count the recurrences."""
+    if result.violation is None or result.set_up_error:
+        return result
+    repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
+    with _keeping(result):
+        violations = [run().violation for _ in range(repeats)]
+    same = [
+        found for found in violations if found and found.invariant == result.violation.invariant
+    ]
+    return evolve(result, repeats=repeats, recurrences=len(same))

@@ -1,0 +1,123 @@
+"""The runs of a chaos test beyond its seeds: the sweep, and the trial of the remedies."""
+
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
+from contextlib import closing
+from functools import partial
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors.api import StatusError
+from kube_actors.campaign import Budget, Round, run_rounds
+from kube_actors.campaign.runner import Forks
+from kube_actors.chaos.plan import Experiment, Plan, sweep
+from kube_actors.chaos.report import Remedy, Result, Row, as_written, compared, patched, patches_of
+from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
+from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
+from kube_actors.client import objects_of
+from kube_actors.faults import Schedule
+
+Runs = Generator[Result, None, None]
+_BASELINE: Final = Experiment("baseline", Schedule())
+
+
+def run_seeds(
+    plan: Plan,
+    seeds: Iterable[int],
+    *,
+    jobs: int = 1,
+    shrink: bool = True,
+    budget: Budget | None = None,
+) -> Runs:
+    """Yield the result of ``run_seed`` for each seed, in order."""
+    run = partial(run_seed, plan, shrink=shrink)
+    with closing(run_rounds(run, [Round(seeds, jobs)], budget)) as results:
+        yield from (result for _, result in results)
+
+
+def run_sweep(
+    plan: Plan,
+    seed: int,
+    *,
+    jobs: int = 1,
+    groups: Collection[str] = (),
+    budget: Budget | None = None,
+) -> Runs:
+    """Yield a run without faults and, if it passes, one for each experiment of the sweep.
+
+    ``groups`` limits the experiments. Where no pod runs a process, all are forked from one cluster.
+    """
+    has_processes = plan.real_time or not all(
+        map(callable, plan.cluster.get("images", {}).values())
+    )
+
+    def boot(experiment: Experiment) -> Result:
+        return conclude(plan, new_run(plan, seed, experiment).execute())
+
+    def run(experiment: Experiment) -> Result:
+        record = forks.fork(experiment)
+        result = conclude(plan, record) if record else boot(experiment)
+        return repeated(plan, result, partial(boot, experiment))
+
+    def rounds() -> Iterator[Round[Experiment]]:
+        yield Round([_BASELINE])
+        baseline = done[0]
+        if baseline.violation:
+            return
+        app, inside = baseline.application, baseline.real_pod_faults
+        # Real pods would not move in the same way again.
+        follows_moves = not plan.real_time and (not groups or MOVED in groups)
+        first = [
+            found
+            for found in sweep(plan, app, baseline.scripted, inside, seed)
+            if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
+        ]
+        yield Round(first, jobs)
+        if follows_moves:
+            yield Round(more_rollouts(plan, done), jobs)
+            yield Round(kills_after_moves(plan, done, groups), jobs)
+
+    done: list[Result] = []
+    forks = Forks(partial(new_run, plan, seed, _BASELINE), () if has_processes else (0,))
+    with forks, closing(run_rounds(run, rounds(), budget)) as results:
+        for _, result in results:
+            done.append(result)
+            yield result
+
+
+def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:
+    """Apply all patches together, repeat the faults, and return the rows with what that showed.
+
+    The patches may move pods, so a fault of the sweep is repeated on every node or zone. The user's
+    checks are left out, because they may count replicas.
+    """
+    manifests = patched(objects_of(plan.manifests), patches_of(rows), plan.namespace)
+    plan = evolve(plan, manifests=manifests, always=(), expect=(), repeats=0)
+    runs = {
+        row.result.group or row.result.name: row.result for row in rows if row.weakness.remedy.patch
+    }
+    swept = [result for result in runs.values() if result.group]
+    reruns: list[Result] = []
+    try:
+        if swept:
+            reruns += run_sweep(plan, swept[0].seed, jobs=jobs, groups=runs.keys())
+        seeded = [(result.seed, result.schedule) for result in runs.values() if not result.group]
+        reruns += (run for _, run in run_rounds(partial(_repeat, plan), [Round(seeded, jobs)]))
+    except (StatusError, ValueError) as error:
+        return [
+            evolve(r, after=f"not tried: {error}") if r.weakness.remedy.patch else r for r in rows
+        ]
+
+    def judge(row: Row) -> Row:
+        text, patch = row.weakness.remedy
+        remedy = Remedy(text, patch and as_written(patch, manifests))
+        row = evolve(row, weakness=row.weakness._replace(remedy=remedy))
+        key = (row.result.group, row.result.seed)
+        return compared(row, [run for run in reruns if (run.group, run.seed) == key])
+
+    return [judge(row) if row.weakness.remedy.patch else row for row in rows]
+
+
+def _repeat(plan: Plan, run: tuple[int, Schedule]) -> Result:
+    plan = evolve(plan, schedule=run[1])
+    return conclude(plan, new_run(plan, run[0]).execute(), may_miss=True)

@@ -1,0 +1,68 @@
+"""Small plans and records, for tests of the judge that need no cluster."""
+
+from attrs import evolve
+
+from kube_actors import faults
+from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.plan.plan import Plan, Probe, Request, Requests
+from kube_actors.chaos.record.events import Exit, Hit, Injection, Read, Rejection, WriteHistory
+from kube_actors.chaos.record.record import Record
+from kube_actors.chaos.record.traffic import Failure, Traffic
+from kube_actors.checkers import Write
+
+WEB, POD, NODE = "service/default/web", "pod/default/web-0", "node/a"
+_REQUEST = Request(Probe.parse("web:80"), "GET", {}, "")
+REQUESTS = Requests(_REQUEST, _REQUEST, [200], 1, settle_s=20, watch_s=10)
+PLAN = Plan([], schedule=faults.Schedule(), requests=REQUESTS)
+
+
+def injected(fault, begin_s=1, end_s=None, **fields):
+    return Injection(Hit(begin_s, end_s or begin_s, fault, fault.targets), str(fault), **fields)
+
+
+def record(**fields):
+    return evolve(Record(0, end_s=100, injections=(injected(faults.Pause(POD), 1, 9),)), **fields)
+
+
+def down(seconds, failure=None, **fields):
+    """Return the traffic of a minute, in which the requests of these seconds failed."""
+    failed = dict.fromkeys(seconds, failure or Failure("timed out", 1))
+    return {WEB: evolve(Traffic.of((), 60, 1, failed), **fields)}
+
+
+def ended(time_s, **fields):
+    found = Exit(POD, "main", "statefulset/default/web", NODE, -20, time_s, time_s, 2)
+    return evolve(found, **fields)
+
+
+def reads(*rounds, before="a a"):
+    """Return a history of the acknowledged writes a and b, and of x, which failed.
+
+    A round has a word for each replica: the values that it had, or "!" if its read failed. The
+    rounds are 5 s apart.
+    """
+
+    def round_of(words, time_s):
+        return tuple(
+            Read(f"pod/default/web-{number}", time_s, time_s, None, Rejection("got status 503"))
+            if word == "!"
+            else Read(
+                f"pod/default/web-{number}",
+                time_s,
+                time_s,
+                frozenset((value, word.count(value)) for value in word),
+            )
+            for number, word in enumerate(words.split())
+        )
+
+    writes = (Write("a", 1, True), Write("b", 2, True), Write("x", 3, False))
+    final = tuple(round_of(words, 5 * number) for number, words in enumerate(rounds))
+    return WriteHistory(writes, round_of(before, -9), final)
+
+
+def outcome(plan, found):
+    """Return the invariants of the findings, or ["error"] if the run is not accepted."""
+    try:
+        return [finding.invariant for finding in judge_run(plan, found).findings]
+    except ValueError:
+        return ["error"]

@@ -1,0 +1,168 @@
+"""Each exemption prevents a false alarm, and the nearest true bug still fails."""
+
+import json
+from pathlib import Path
+
+import pytest
+from attrs import evolve
+
+from kube_actors import faults
+from kube_actors.chaos.judge import exemptions
+from kube_actors.chaos.plan.plan import Limits
+from kube_actors.chaos.record.events import NotReady, Silence, Stop, Unloaded, Withheld
+from kube_actors.chaos.report.summary import exemptions_of
+from kube_actors.chaos.search.seeds import conclude
+from tests.chaos.judge.records import PLAN, POD, WEB, down, ended, injected, outcome, reads, record
+
+LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
+GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
+STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
+UNANSWERED = json.dumps({"process": 0, "type": "invoke", "f": "read", "value": None})
+
+
+def withheld(fault, is_unsupported=False):
+    return (Withheld(faults.Entry(2, fault), is_unsupported, "it is not there"),)
+
+
+def silent(answering):
+    return {WEB: Silence("timed out", answering, 2, False)}
+
+
+MISSED, UNREACHED = withheld(faults.PodKill(POD)), withheld(faults.Delay(POD, 1), True)
+OUTAGE = record(traffic=down(range(9)))
+RESTARTED = evolve(OUTAGE, group="restart", is_preparation=True)
+DELETED = record(group="pod-kill", lost_pods=(POD,))
+STANDBY = ["ab !"] * 3
+
+# The exemption, a run that needs it, the nearest run that must fail, and how that fails.
+CASES = [
+    ("no-limit", (PLAN, OUTAGE), (LIMITED, OUTAGE), "max-outage"),
+    (
+        "no-limit",
+        (PLAN, record(silences=silent(0))),
+        (LIMITED, record(silences=silent(0))),
+        "max-outage",
+    ),
+    ("restart", (LIMITED, RESTARTED), (LIMITED, evolve(RESTARTED, stop=STUCK)), "recovery"),
+    (
+        "left-out",
+        (LIMITED, record(notes=(Unloaded(WEB, "deployment/default/web"),))),
+        (LIMITED, record(silences=silent(0), excluded=("service/default/other",))),
+        "max-outage",
+    ),
+    (
+        "silent-endpoint",
+        (LIMITED, record(silences=silent(1))),
+        (LIMITED, evolve(OUTAGE, silences=silent(1))),
+        "max-outage",
+    ),
+    (
+        "bare-pod",
+        (PLAN, DELETED),
+        (LIMITED, evolve(DELETED, traffic=down(range(58, 60), is_cut_short=True))),
+        "max-outage",
+    ),
+    (
+        "recovered-crash",
+        (PLAN, record(exits=(ended(5),))),
+        (PLAN, record(exits=(ended(5),), stop=STUCK)),
+        "recovery",
+    ),
+    (
+        "lagging-replica",
+        (PLAN, record(writes=reads("ab a", "ab a", "ab ab", "ab ab"))),
+        (PLAN, record(writes=reads(*["ab a"] * 5))),
+        "lost-writes",
+    ),
+    (
+        "standby-replica",
+        (PLAN, record(writes=reads(*STANDBY, before="! a"))),
+        (PLAN, record(writes=reads(*STANDBY, before="a a"))),
+        "unchecked-writes",
+    ),
+    (
+        "unacknowledged-write",
+        (PLAN, record(writes=reads(*["abxx"] * 3))),
+        (PLAN, record(writes=reads(*["abbx"] * 3))),
+        "duplicate-writes",
+    ),
+    (
+        "undecided-history",
+        (PLAN, record(history=UNANSWERED)),
+        (evolve(PLAN, model="register"), record(history=UNANSWERED)),
+        "linearizability",
+    ),
+    (
+        "missed-fault",
+        (GENERATED, record(withheld=MISSED)),
+        (PLAN, record(withheld=MISSED)),
+        "error",
+    ),
+    (
+        "missed-fault",
+        (
+            PLAN,
+            record(
+                injections=(injected(faults.PodKill("1 of pod[app=web] draw 1")),),
+                withheld=withheld(faults.PodKill("1 of pod[app=web] draw 2")),
+            ),
+        ),
+        (
+            PLAN,
+            record(
+                injections=(injected(faults.PodKill("1 of pod[app=web] draw 1")),),
+                withheld=withheld(faults.PodKill("1 of pod[app=wbe] draw 2")),
+            ),
+        ),
+        "error",
+    ),
+    (
+        "missed-fault",
+        (
+            PLAN,
+            record(
+                injections=(
+                    injected(faults.Pause(POD)),
+                    injected(faults.PodKill(POD), refusal="no"),
+                )
+            ),
+        ),
+        (PLAN, record(injections=(injected(faults.PodKill(POD), refusal="no"),))),
+        "error",
+    ),
+    (
+        "unreachable-pod",
+        (REAL, record(withheld=UNREACHED)),
+        (REAL, record(withheld=UNREACHED, injections=())),
+        "error",
+    ),
+]
+
+
+@pytest.mark.parametrize(("name", "harmless", "bug", "failure"), CASES, ids=[c[0] for c in CASES])
+def test_an_exemption_is_printed_and_hides_no_bug(name, harmless, bug, failure):
+    result = conclude(*harmless)
+    assert result.violation is None
+    assert {each.exemption.name for each in exemptions_of([result])} == {name}
+    assert outcome(*bug) == [failure]
+
+
+def test_each_exemption_is_listed_tested_and_documented():
+    defined = [each for each in vars(exemptions).values() if isinstance(each, exemptions.Exemption)]
+    assert defined == list(exemptions.EXEMPTIONS)
+    assert {each.name for each in defined} == {case[0] for case in CASES}
+    manual = (Path(__file__).parents[3] / "docs" / "chaos-reference.md").read_text("utf-8")
+    assert [each for each in defined if f"| `{each.name}` | {each.reason} |" not in manual] == []
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_unsupported", "failures"),
+    [
+        (faults.ClockSkew(POD, 1), True, []),
+        (faults.ClockSkew(POD, 1), False, ["error"]),
+        (faults.Delay(POD, 1, peers="pod/db"), True, ["error"]),
+        (faults.DnsError(POD), True, ["error"]),
+    ],
+)
+def test_only_released_faults_may_miss_real_pods(fault, is_unsupported, failures):
+    assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
