@@ -10,6 +10,8 @@ from kube_actors.faults import Fault, parse_selectors
 
 _ENDING: Final = ("kill", "crash", "shutdown", "container-exit", "oom-kill", "pod-failure")
 """The faults that end containers without deleting their pod."""
+_ROUNDING_S: Final = 1e-6
+"""On virtual time, a fault and its exit are at one instant."""
 _NOTICE_S: Final = 10.0
 """How long after a fault a node that came back may take to find that its containers have ended."""
 
@@ -77,6 +79,6 @@ def find_crashes(record: Record) -> list[Exit]:
 def _ends(hit: Hit, ended: Exit) -> bool:
     is_aimed = ended.pod in hit.targets or ended.node in hit.targets
     is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
-    has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s
+    has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S
     is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S
     return is_aimed and is_meant and has_existed and is_recent

@@ -54,9 +54,13 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
         for name, reason in result.unmeasured.items():
             weakness = Weakness(name, "unmeasured", "", f"not measured: {reason}")
             found.setdefault(name, []).append(Row(weakness, result))
+    violations = [each for result in results for each in result.violations]
     for result in results:
         for name in result.traffic.keys() - found.keys() - twins(result).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
+            service = name.partition(":")[0]  # That of a probe, or of the writes.
+            if failed := sorted({each.invariant for each in violations if each.object == service}):
+                cause += f", but see {', '.join(failed)}"
             found[name] = [Row(Weakness(name, "errors", "", cause), result)]
     chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
     return sorted((*chosen, *_warning_rows(results)), key=_harm)

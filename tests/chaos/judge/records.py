@@ -11,7 +11,7 @@ from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.checkers import Write
 
 WEB, POD, NODE = "service/default/web", "pod/default/web-0", "node/a"
-_REQUEST = Request(Probe.parse("web:80"), "GET", {}, "")
+_REQUEST = Request(Probe.parse("web:80"), "GET", {"Host": "web"}, "")
 REQUESTS = Requests(_REQUEST, _REQUEST, [200], 1, settle_s=20, watch_s=10)
 PLAN = Plan([], schedule=faults.Schedule(), requests=REQUESTS)
 

@@ -204,3 +204,9 @@ def test_an_outage_is_not_blamed_on_pods_that_waited_for_a_processor(
     lossy = evolve(found, writes=reads(*["a"] * 5))
     assert not conclude(limited(limit_s), lossy).set_up_error
     assert outcome(limited(limit_s), lossy)[0] == "lost-writes"
+
+
+def test_the_row_of_a_service_that_lost_writes_says_so():
+    result = conclude(PLAN, record(writes=reads(*["a"] * 5), traffic=down(())))
+    (row,) = chaos.worst_rows([result])
+    assert row.weakness.cause == "no request failed, but see lost-writes"
