@@ -1,5 +1,6 @@
 """``kube-actors store snapshot``: save, inspect and restore backups of the store."""
 
+import hashlib
 from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
@@ -65,7 +66,6 @@ def _salvage(data_dir: Path) -> Iterable[bytes]:
 
 def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
     """Refuse to replace a backup by a doubtful one, and keep a copy of one that has other data."""
-    from kube_actors.serialization import ANY_FILE, write_output
     from kube_actors.store import CorruptLog, NewerFormat, decode_saved
 
     data = file.read_bytes()
@@ -73,7 +73,9 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
         old = decode_saved(data, str(file))
     except NewerFormat:
         raise
-    except CorruptLog:
+    except CorruptLog:  # Nearly all of its data may still be there.
+        if data.strip():
+            _keep_copy(file, data, hashlib.sha256(data).hexdigest(), "is damaged")
         return
     if new.includes(old):
         return
@@ -82,12 +84,15 @@ def _protect_backup(file: Path, new: "SavedSnapshot") -> None:
             f"{file} ({_position(old)}) was not replaced, because the new snapshot "
             f"({_position(new)}) may not continue it, and {_BEHIND}; save it under another name"
         )
-    copy = file.with_name(f"{file.name}.{old.sha256[:12]}")
+    _keep_copy(file, data, old.sha256, "may have data that the new one lacks")
+
+
+def _keep_copy(file: Path, data: bytes, digest: str, why: str) -> None:
+    from kube_actors.serialization import ANY_FILE, write_output
+
+    copy = file.with_name(f"{file.name}.{digest[:12]}")
     write_output(copy, data, ANY_FILE, private=True)
-    echo(
-        f"warning: the old {file} may have data that the new one lacks, and is kept as {copy}",
-        err=True,
-    )
+    echo(f"warning: the old {file} {why}, and is kept as {copy}", err=True)
 
 
 def _position(saved: "SavedSnapshot") -> str:

@@ -86,6 +86,8 @@ async def wait_ready(
                 _check_crashes(config, faults)
         return
     causes = (*faults.troubles, *_describe(faults.crash_loops(1)), *filter(None, [hint]))
+    if config.data_dir and not (engine or health.leader):
+        causes += (LOST_MAJORITY,)
     raise NotReady("; ".join((f"not ready after {timeout_s:g} s: {missing}", *causes)))
 
 

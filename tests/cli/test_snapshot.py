@@ -248,3 +248,12 @@ def test_a_deposed_leaders_higher_revision_does_not_win_the_file(survivors):
     assert "is kept as" in snapshot("save", "f", "--data-dir", survivors / "follower").stderr
     assert "was not replaced" in snapshot("save", "f", "--data-dir", survivors / "deposed").stderr
     assert decode_saved(Path("f").read_bytes()).revision < deposed.revision
+
+
+def test_a_damaged_backup_is_kept_beside_its_replacement(stopped):
+    Path("f").write_bytes(damaged := stopped.foreign + b"\n")
+    done = snapshot("save", "f", "--data-dir", stopped.data)
+    (kept,) = Path().glob("f.*")
+    assert f"is damaged, and is kept as {kept}" in done.stderr
+    assert kept.read_bytes() == damaged
+    assert decode_saved(Path("f").read_bytes()).keys

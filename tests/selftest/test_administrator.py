@@ -19,6 +19,7 @@ from kube_actors.selftest.cluster import ClusterSimulation, Plan
 from kube_actors.selftest.cluster.faults import Shape
 from kube_actors.selftest.store import StoreSimulation, SwarmConfig
 from kube_actors.store.group import Incarnation, Membership
+from kube_actors.store.state import Roster
 from tests.selftest.runs import assert_seeds_pass
 
 SMALL = SwarmConfig(spare=1, faults_s=5.0, users=1, holders=0, watchers=0, think_s=0.3)
@@ -68,7 +69,11 @@ def test_the_leadership_cannot_move_to_a_member_that_is_being_removed() -> None:
 
 
 @pytest.mark.parametrize("api", ["cli", "etcd"], ids=["name", "peer-url"])
-def test_a_rebuilt_member_rejoins_although_another_has_its_name_or_url(api: str) -> None:
+def test_a_rebuilt_member_rejoins_although_another_has_its_name_or_url(
+    api: str, monkeypatch
+) -> None:
+    # Earlier releases let an update take another member's name.
+    monkeypatch.setattr(Roster, "check_name", lambda *_: None)
     assert run(
         Entry(0.5, Administer("store/2", "add", api)),
         Entry(1.5, Administer("store/2", "update", api)),

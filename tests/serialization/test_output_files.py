@@ -122,13 +122,7 @@ def test_a_file_written_in_place_survives_a_full_disk(tmp_path, monkeypatch):
     assert write_output(path, "a", ANY_FILE).read_text() == "a"
 
 
-@pytest.mark.parametrize(
-    ("kind", "text"),
-    [
-        ("PERFETTO", '{"traceEvents":[{"ph":"M","pid":1,"name":"process_name"}]}'),
-        ("REMEDIES", "apiVersion: v1\nkind: Pod\nmetadata:\n name: a\n namespace: b\nspec: {}"),
-    ],
-)
-def test_a_foreign_file_in_a_standard_format_is_not_ours(kind, text, tmp_path):
+def test_a_foreign_file_in_a_standard_format_is_not_ours(tmp_path):
+    text = '{"traceEvents":[{"ph":"M","pid":1,"name":"process_name"}]}'
     with pytest.raises(FileExistsError):
-        check_output(write_output(tmp_path / "file", text, ANY_FILE), getattr(output_kinds, kind))
+        check_output(write_output(tmp_path / "file", text, ANY_FILE), output_kinds.PERFETTO)

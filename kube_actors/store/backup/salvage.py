@@ -67,7 +67,7 @@ def salvage_snapshot(directory: Path) -> tuple[Iterator[bytes], list[str]]:
         if is_unrelated or have_diverged(lineage, _committed_lineage(log)):
             raise NotAMember(
                 f"{member} and {best} may hold different clusters: give the directory of the "
-                "member to save; the second has the later log"
+                "member to save"
             )
         notes.append(f"left out {member}, which ends at {_position(log)}")
     snapshot = _replayed(logs[best])

@@ -41,6 +41,12 @@ _DIVERGED = (
     "`kube-actors store snapshot save FILE --data-dir DIR` and then run "
     "`kube-actors store rebuild` with this one only"
 )
+_SECOND_CLUSTER = (
+    "{} is a member of the cluster of {}, whose history differs: if it was started without its "
+    "data, it has founded a second cluster; save any new data with `kube-actors store snapshot "
+    "save FILE --data-dir DIR`, move that directory away, and start it with "
+    "`--join NAME@NUMBER=HOST:PORT` for every master, itself included"
+)
 _LATER_RUN_KNOWN = (
     "store/{} has heard from a later run of {}: this disk is an outdated copy, or a second copy "
     "is running; run `kube-actors store rebuild` with its directory"
@@ -83,7 +89,8 @@ class PeerHandshakes:
         self._verified_peers: dict[Address, int] = {}
         """Member IDs by address of the peers that replied to a greeting of this run."""
         self._lineage = replica.applied.state.sessions.lineage
-        self._peer_lineages: dict[Address, Lineage] = {}
+        self._peer_lineages: dict[Address, tuple[int, Lineage]] = {}
+        """The member ID and the lineage in each peer's last reply."""
         self._diverged: list[Address] = []
         """The peers whose last reply showed a history that has diverged from this member's."""
         self._recovered_commit = replica.raft.commit_index
@@ -167,8 +174,8 @@ class PeerHandshakes:
         incarnation = self._incarnation
         address = self._replica.actor.address
         raft = self._replica.raft
-        if self._peer_lineages.get(source) != reply.lineage:
-            self._peer_lineages[source] = reply.lineage
+        if self._peer_lineages.get(source) != (reply.member, reply.lineage):
+            self._peer_lineages[source] = (reply.member, reply.lineage)
             self._compare_lineages()
         if source in self._diverged:
             return
@@ -200,7 +207,7 @@ class PeerHandshakes:
         before = self._diverged
         self._diverged = [
             peer
-            for peer, lineage in self._peer_lineages.items()
+            for peer, (_, lineage) in self._peer_lineages.items()
             if have_diverged(self._lineage, lineage)
         ]
         if not self._diverged:
@@ -211,8 +218,13 @@ class PeerHandshakes:
                 logger.warning("%s ignores %s, whose history differs from its own", address, peer)
         voters = self._replica.raft.config_state.voters
         rest = [voter for voter in voters if self._addresses.address(voter) not in self._diverged]
-        if not is_majority(len(rest), len(voters)):
-            self._fail(ForeignDisk(_DIVERGED.format(address, ", ".join(sorted(self._diverged)))))
+        # Members that only the other history has added count too. Otherwise a sole founder that
+        # starts again with an empty disk would be a majority of its own.
+        highest = max((self._replica.roster.highest, *voters))
+        added = [peer for peer in self._diverged if self._peer_lineages[peer][0] > highest]
+        if not is_majority(len(rest), len(voters) + len(added)):
+            text = _SECOND_CLUSTER if len(rest) == len(voters) else _DIVERGED
+            self._fail(ForeignDisk(text.format(address, ", ".join(sorted(self._diverged)))))
 
     def _is_outvoted(self, reply: Greeted) -> bool:
         """Check whether a peer that rejects this member is itself on another cluster's disk.

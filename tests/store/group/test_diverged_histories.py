@@ -5,7 +5,7 @@ import copy
 import anyio
 import pytest
 
-from kube_actors.store import ForeignDisk, Range, disks_from_snapshot
+from kube_actors.store import ForeignDisk, MemoryDisk, Range, disks_from_snapshot
 from tests.store.group.test_foreign_disks import run_alone
 from tests.store.groups import open_group, put, write_until_it_works
 
@@ -58,3 +58,29 @@ async def test_one_peer_stops_a_member_that_was_restored_again_on_its_own():
         await anyio.sleep(0.1)
         with pytest.raises(ForeignDisk, match=r"a later run of store/3|store/3 by a different"):
             await run_alone(group, 3, new[2])
+
+
+@pytest.mark.parametrize("running", [(2, 3), (2,)])
+async def test_a_sole_founder_with_an_empty_disk_stops_when_it_meets_the_members_it_added(running):
+    async with open_group(1) as group:
+        await group.client.txn(put(b"precious"))
+        for number in (2, 3):
+            await group.client.add_member(f"m{number}")
+            group.join(number)
+            await anyio.sleep(3)
+        assert not any(member.learner for member in await group.client.members())
+        group.kill(1, 2, 3)
+        await anyio.sleep(0.1)
+
+        async def write_and_revive():
+            await write_until_it_works(group.at(1), b"stray", b"v")
+            group.revive(*running)
+
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(write_and_revive)
+            with pytest.raises(ForeignDisk, match="it has founded a second cluster"):
+                await run_alone(group, 1, MemoryDisk())
+        group.revive(*{2, 3}.difference(running))
+        await write_until_it_works(group.at(2), b"later", b"v")
+        found = await group.at(3).range(Range(b"\0", b"\0"))
+        assert [kv.key for kv in found.kvs] == [b"later", b"precious"]
