@@ -181,7 +181,7 @@ RAW_WRITERS = {
     "cluster/assembly.py": {"remove_tree"},
     "kubeconfig/credentials.py": {"write_private"},
     "operators/deployment/dependencies.py": {"copytree", "write_bytes"},
-    "operators/run.py": {"rmtree"},
+    "operators/run/operator_run.py": {"rmtree"},
     "operators/run_cache/entries.py": {"remove_tree", "write_private"},
     "testing/default_cluster.py": {"write_bytes"},
     # Our state in a data directory.

@@ -3,7 +3,7 @@
     python -m benchmarks.simulation.operator_yield [--smoke] [--json]
 
 Every injection point of every operator is run once. The yields in
-``kube_actors/operators/ordering.py`` are these shares, so the order is judged on its own data.
+``kube_actors/operators/plan/ordering.py`` are these shares, so the order is judged on its own data.
 """
 
 import argparse
@@ -13,10 +13,8 @@ from pathlib import Path
 
 from benchmarks.harness.report import Row, publish
 from kube_actors.operators import InjectionPoint, OperatorTest, Program, Record, search
-from kube_actors.operators.checkpoints import Checkpoints
-from kube_actors.operators.confirmation import Plan
-from kube_actors.operators.ordering import kind_of
-from kube_actors.operators.plans import PlanQueue
+from kube_actors.operators.plan.ordering import Plan, PlanQueue, kind_of
+from kube_actors.operators.search.checkpoints import Checkpoints
 
 FOLDER = Path(__file__).parents[2] / "examples" / "operators"
 RESIZE, DELETE = FOLDER / "resize.yaml", "delete database/main"

@@ -10,31 +10,48 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.compat_hooks import old_names
 from kube_actors.campaign import Check, check_failure, find_unknown_name, read_checks
-from kube_actors.operators.acceptance import add_accepted, is_accepted, read_accepted
-from kube_actors.operators.comparison import Mask
-from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest, StartFailure
 from kube_actors.operators.deployment import Deployment, read_deployment
-from kube_actors.operators.fields import Difference
-from kube_actors.operators.injection_points import FAULTS, InjectionPoint
+from kube_actors.operators.judge import Mask, Trigger
+from kube_actors.operators.plan import (
+    FAULTS,
+    InjectionPoint,
+    InvalidTest,
+    NeedsProcess,
+    OperatorTest,
+    StartFailure,
+)
 from kube_actors.operators.record import (
     INVARIANTS,
     NOISE,
     Change,
+    Difference,
     Key,
     Moment,
     Record,
     Remark,
     redact_secret,
 )
-from kube_actors.operators.regression import regression_tests
-from kube_actors.operators.report import junit_xml, operator_name, write_report
-from kube_actors.operators.run import draft_stand_ins, run_once
+from kube_actors.operators.report import (
+    Diagnosis,
+    OperatorBroken,
+    Verdict,
+    junit_xml,
+    operator_name,
+    regression_tests,
+    write_report,
+)
 from kube_actors.operators.run_cache import default_cache
 from kube_actors.operators.runners import Command, Program
 from kube_actors.operators.scenario_recorder import Recording, record_scenario
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
-from kube_actors.operators.search import search
-from kube_actors.operators.verdict import Diagnosis, OperatorBroken, Trigger, Verdict
+from kube_actors.operators.search import (
+    add_accepted,
+    draft_stand_ins,
+    is_accepted,
+    read_accepted,
+    run_once,
+    search,
+)
 
 __all__ = [
     "Check",

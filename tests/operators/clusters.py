@@ -54,7 +54,7 @@ def without_workloads() -> Iterator[None]:
     watches = tuple(watch for watch in collector.watches if watch.kind in COLLECTED)
     policy = tuple(role for role in bootstrap.policy_templates() if role.name.endswith(ROLES))
     with (
-        patch("kube_actors.operators.run.Cluster", make_cluster),
+        patch("kube_actors.operators.run.operator_run.Cluster", make_cluster),
         patch.object(registry, "GARBAGE_COLLECTOR", evolve(collector, watches=watches)),
         patch.object(bootstrap, "policy_templates", lambda: policy),
     ):

@@ -25,9 +25,10 @@ from kube_actors.operators import (
     add_accepted,
     operator_name,
 )
-from kube_actors.operators.acceptance import conclude, is_accepted, read_accepted
-from kube_actors.operators.injection_points import parse_point
-from kube_actors.operators.verdict import RunResult, Trigger
+from kube_actors.operators.judge.failures import Trigger
+from kube_actors.operators.plan.injection_points import parse_point
+from kube_actors.operators.report.verdict import RunResult
+from kube_actors.operators.search.acceptance import conclude, is_accepted, read_accepted
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
 
 CRASH = "crash-after,step=1,verb=create,resource=secrets"

@@ -7,9 +7,9 @@ from attrs import evolve
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
-from kube_actors.operators.grouping import add_finding
-from kube_actors.operators.injection_points import parse_point
-from kube_actors.operators.logs import last_error, split_log
+from kube_actors.operators.judge.failures import add_finding
+from kube_actors.operators.plan.injection_points import parse_point
+from kube_actors.operators.record import last_error, split_log
 
 
 def traceback(line, exception="KeyError: 'colour'"):

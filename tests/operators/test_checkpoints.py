@@ -28,8 +28,8 @@ from kube_actors.operators import (
     search,
     search_scenarios,
 )
-from kube_actors.operators.checkpoints import Checkpoints, can_fork, worthwhile_steps
-from kube_actors.operators.definition import variant
+from kube_actors.operators.plan.definition import variant
+from kube_actors.operators.search.checkpoints import Checkpoints, can_fork, worthwhile_steps
 from tests.operators import widgets
 from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test
 from tests.operators.scripts import ORDER, script

@@ -7,9 +7,9 @@ import pytest
 
 from kube_actors.campaign.checks import read_checks
 from kube_actors.faults import Traced
-from kube_actors.operators.comparison import Mask
+from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.plan.checks import failure, unknown_name
 from kube_actors.operators.record import Change, Key, Moment, Record
-from kube_actors.operators.state_checks import failure, unknown_name
 
 READY, OTHER = {"type": "Ready", "status": "True"}, {"type": "Other", "status": "False"}
 

@@ -15,11 +15,11 @@ from kube_actors.operators import (
     read_deployment,
     run_once,
 )
-from kube_actors.operators.comparison import Mask
+from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.record import Record, Timing
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.probe import Prober
-from kube_actors.operators.search import default_jobs
+from kube_actors.operators.search.exploration import default_jobs
 from tests.operators.deployment.test_pod import EXPECTED, as_process
 from tests.operators.widgets import manifests, widget
 

@@ -8,14 +8,12 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
-from kube_actors.operators.comparison import loss
-from kube_actors.operators.fields import collapse
-from kube_actors.operators.goal import forbidden_at_start, unfinished_work
-from kube_actors.operators.logs import split_log
-from kube_actors.operators.paths import compare_paths
-from kube_actors.operators.provenance import given_values
-from kube_actors.operators.record import LogLine
-from kube_actors.operators.timing import learn_timing
+from kube_actors.operators.judge.goal import forbidden_at_start, unfinished_work
+from kube_actors.operators.judge.oracles import loss
+from kube_actors.operators.judge.paths import compare_paths
+from kube_actors.operators.plan.definition import given_values
+from kube_actors.operators.plan.timing import learn_timing
+from kube_actors.operators.record import LogLine, collapse, split_log
 
 WIDGET, SECRET = Key("example.com", "widgets", "n", "a"), Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "server")
@@ -276,7 +274,7 @@ def test_failed_connections_extend_a_steps_wait_when_idle_time_is_skipped(skips_
     moments = [Moment(at_s, step, Remark("user", "")) for step, at_s in enumerate((0, 1, 40))]
     record = Record(0, moments)
     record.refusals += [(30, "database"), (45, "database")]
-    assert learn_timing(test, record, Mask()).steps_s == (0, expected_s)
+    assert learn_timing(test, record, Mask().matters).steps_s == (0, expected_s)
 
 
 def test_user_supplied_timestamps_in_secret_annotations_are_compared():

@@ -18,9 +18,9 @@ from kube_actors.operators import (
     Record,
     regression_tests,
 )
-from kube_actors.operators.goal import unmet_goals
-from kube_actors.operators.injection_points import parse_point
-from kube_actors.operators.logs import last_error, split_log
+from kube_actors.operators.judge.goal import unmet_goals
+from kube_actors.operators.plan.injection_points import parse_point
+from kube_actors.operators.record import last_error, split_log
 from tests.operators.corpus import SETUP
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from kube_actors.faults import Traced
-from kube_actors.operators.comparison import Mask
-from kube_actors.operators.locks import lock_duration_s
+from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.record import Moment, Timing
-from kube_actors.operators.timing import PendingWork
+from kube_actors.operators.run.observer import lock_duration_s
+from kube_actors.operators.run.waiting import PendingWork
 
 
 def annotated(text):
@@ -24,7 +24,7 @@ def annotated(text):
     ],
 )
 def test_leader_election_candidate_is_awaited_until_it_acquires_the_lock(resource, obj, is_lock):
-    pending = PendingWork(Timing(30, 10), 1, Mask(()), lambda key: lock_duration_s(obj))
+    pending = PendingWork(Timing(30, 10), 1, Mask().matters, lambda key: lock_duration_s(obj))
     pending.add(Moment(0, 0, Traced(at_s=0, verb="get", resource=resource, name="lock", code=200)))
     assert pending.awaits_lease(14) == is_lock
     pending.add(

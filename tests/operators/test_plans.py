@@ -6,8 +6,7 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, InjectionPoint, Key, Moment, Record
-from kube_actors.operators.confirmation import Plan
-from kube_actors.operators.plans import PlanQueue, name_of
+from kube_actors.operators.plan.ordering import Plan, PlanQueue, name_of
 from kube_actors.operators.record import LogLine
 
 

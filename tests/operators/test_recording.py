@@ -12,12 +12,11 @@ from kube_actors.api.patches import merge_patch
 from kube_actors.client import parse_condition
 from kube_actors.faults import Traced
 from kube_actors.operators import Key, OperatorTest, run_once
-from kube_actors.operators.paths import direct_steps
+from kube_actors.operators.plan.steps import direct_steps, parse_steps
 from kube_actors.operators.scenario_recorder.changes import condition_of, patch_of
 from kube_actors.operators.scenario_recorder.scenario import _leave_out_unmet_waits, render
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
-from kube_actors.operators.steps import parse_steps
 from tests.fork_server import offline_module
 from tests.operators.corpus import FOLDER, SETUP
 from tests.operators.scripts import QUICK, script

@@ -21,7 +21,7 @@ from kube_actors.operators import (
     search,
     write_report,
 )
-from kube_actors.operators.injection_points import random_points
+from kube_actors.operators.plan.injection_points import random_points
 from kube_actors.testing import World
 from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test, short_test
 

@@ -10,7 +10,6 @@ from typing import Any
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
-from kube_actors.operators.definition import has_custom_group
 from kube_actors.operators.deployment import Deployment, defined_kinds, read_deployment, render
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.inputs import Inputs, inline, input_options
@@ -28,6 +27,7 @@ from kube_actors.operators.discovery.repository import (
     Repository,
     is_auxiliary,
 )
+from kube_actors.operators.plan import has_custom_group
 
 _INSTALLATIONS_MAX, _PROGRAMS_MAX = 3, 4
 _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")

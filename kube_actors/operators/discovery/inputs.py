@@ -14,12 +14,12 @@ from attrs import frozen
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import parse_label_selector
-from kube_actors.operators.definition import has_custom_group
 from kube_actors.operators.deployment import with_namespaces
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.observation import Observation, Served, Watch
 from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary
 from kube_actors.operators.discovery.samples import DOCS, Sample, find_samples
+from kube_actors.operators.plan import has_custom_group
 
 _OTHER_KINDS_MAX, _MARKERS_MAX, _IN_A_ROW = 3, 6, 2
 _AGE_S = 1200

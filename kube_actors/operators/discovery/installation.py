@@ -15,11 +15,7 @@ from kube_actors.operators.deployment import (
     render,
 )
 from kube_actors.operators.discovery.made_up import minimal, open_definition, value_for
-from kube_actors.operators.discovery.repository import (
-    Choice,
-    Repository,
-    is_auxiliary,
-)
+from kube_actors.operators.discovery.repository import Choice, Repository, is_auxiliary
 from kube_actors.serialization import InputError, parse_document
 
 CRD = "CustomResourceDefinition"

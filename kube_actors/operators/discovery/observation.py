@@ -9,10 +9,8 @@ from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.operators.deployment import defined_kinds
-from kube_actors.operators.goal import outside_calls, unmet_goals, without_probes
-from kube_actors.operators.logs import last_error
-from kube_actors.operators.record import NOISE, Record, is_write, key_of
-from kube_actors.operators.work import Work, real_work
+from kube_actors.operators.judge import Work, outside_calls, real_work, unmet_goals, without_probes
+from kube_actors.operators.record import NOISE, Record, is_write, key_of, last_error
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")

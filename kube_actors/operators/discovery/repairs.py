@@ -9,7 +9,6 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors.api import Object
-from kube_actors.operators.definition import OperatorTest, has_custom_group
 from kube_actors.operators.deployment import defined_kinds, with_namespaces
 from kube_actors.operators.discovery import made_up
 from kube_actors.operators.discovery.inputs import Input, Inputs, fitted, inline, with_metadata
@@ -24,6 +23,7 @@ from kube_actors.operators.discovery.observation import (
 )
 from kube_actors.operators.discovery.repository import Choice, Repository
 from kube_actors.operators.discovery.samples import find_samples
+from kube_actors.operators.plan import OperatorTest, has_custom_group
 from kube_actors.operators.record import Record
 
 _SUPPLIED_MAX = 6

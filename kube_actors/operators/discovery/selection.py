@@ -10,7 +10,6 @@ from typing import NamedTuple
 from attrs import evolve
 
 from kube_actors.api import StatusError
-from kube_actors.operators.definition import NeedsProcess, OperatorTest, has_custom_group
 from kube_actors.operators.discovery import repairs
 from kube_actors.operators.discovery.choices import Candidate, Candidates, no_installation
 from kube_actors.operators.discovery.inputs import Input, input_options
@@ -18,9 +17,9 @@ from kube_actors.operators.discovery.observation import Grade, Observation, Reac
 from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
-from kube_actors.operators.logs import last_error
-from kube_actors.operators.record import Record
-from kube_actors.operators.startup import describe_start_failure
+from kube_actors.operators.plan import NeedsProcess, OperatorTest, has_custom_group
+from kube_actors.operators.record import Record, last_error
+from kube_actors.operators.report import describe_start_failure
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
 _FAILURES_MAX = 2

@@ -12,7 +12,6 @@ from attrs import evolve
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver import Request
 from kube_actors.faults import Traced
-from kube_actors.operators.definition import OperatorTest, StepRejected
 from kube_actors.operators.deployment import with_namespaces
 from kube_actors.operators.discovery.inputs import Input
 from kube_actors.operators.discovery.observation import (
@@ -24,11 +23,10 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
     work_in,
 )
-from kube_actors.operators.logs import split_log
-from kube_actors.operators.record import INVARIANTS, Key, Record
-from kube_actors.operators.run import OperatorRun
-from kube_actors.operators.steps import Step
-from kube_actors.operators.waiting import START_S
+from kube_actors.operators.judge import Expectations
+from kube_actors.operators.plan import OperatorTest, Step, StepRejected
+from kube_actors.operators.record import INVARIANTS, Key, Record, split_log
+from kube_actors.operators.run import START_S, OperatorRun
 
 _CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0
@@ -55,7 +53,7 @@ class Trial(OperatorRun):
     def __init__(self, test: OperatorTest, chooser: Chooser) -> None:
         test = copy(test)
         test.without = frozenset(INVARIANTS) - {"alive", "quiescence"}
-        super().__init__(test, 1, (), None, None)
+        super().__init__(test, 1, (), Expectations.of(test))
         self.has_started = False
         self._chooser = chooser
         self._watches: dict[Watch, None] = {}

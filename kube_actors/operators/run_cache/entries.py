@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import Record
 from kube_actors.operators.run_cache.encoding import decode, encode
 from kube_actors.operators.run_cache.fingerprint import UnknownInputs, fingerprint

@@ -20,9 +20,9 @@ from urllib.parse import unquote, urlsplit
 
 from kube_actors.host import run_child
 from kube_actors.node.runtimes import process
-from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.deployment import Deployment
-from kube_actors.operators.fields import fields_of
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import fields_of
 from kube_actors.operators.runners import has_sandbox
 
 _FILES_MAX = 200_000

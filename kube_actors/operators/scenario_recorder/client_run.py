@@ -16,7 +16,8 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
-from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.judge import Expectations
+from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.scenario_recorder.credentials import confine_to, keep_client_files
@@ -40,7 +41,9 @@ class ClientRun(OperatorRun):
         test.operator = test.operator.in_real_time()
         test.quiet_s, test.settle_s = test.operator.quiet_s, test.operator.settle_s
         test.without = frozenset(INVARIANTS) - {"alive"}
-        super().__init__(test, 1, (), None, None, Timing(test.settle_s, linger_s=_LINGER_S))
+        super().__init__(
+            test, 1, (), Expectations.of(test), Timing(test.settle_s, linger_s=_LINGER_S)
+        )
         self._command = command
         self._started = started
         account = (test.account or "default/operator").replace("/", ":")

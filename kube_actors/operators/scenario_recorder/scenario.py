@@ -7,12 +7,18 @@ from pathlib import Path
 from attrs import frozen
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.operators.definition import InvalidTest, OperatorTest, StartFailure, variant
-from kube_actors.operators.run import run_once
+from kube_actors.operators.plan import (
+    SCENARIO_FORMAT,
+    InvalidTest,
+    OperatorTest,
+    StartFailure,
+    parse_entry,
+    variant,
+)
+from kube_actors.operators.report import describe_start_failure
 from kube_actors.operators.scenario_recorder.client_run import ClientRun
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
-from kube_actors.operators.startup import describe_start_failure
-from kube_actors.operators.steps import SCENARIO_FORMAT, parse_entry
+from kube_actors.operators.search import run_once
 from kube_actors.serialization import (
     ANY_FILE,
     EMPTY_FILE,

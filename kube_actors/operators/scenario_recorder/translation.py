@@ -12,7 +12,7 @@ from attrs import define
 
 from kube_actors.api import Object
 from kube_actors.faults import WRITES
-from kube_actors.operators.names import Names
+from kube_actors.operators.judge import Names
 from kube_actors.operators.record import NOISE, Key, is_custom, key_of
 from kube_actors.operators.scenario_recorder.changes import condition_of, manifest_of, patch_of
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript

@@ -10,16 +10,17 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Round, run_rounds
-from kube_actors.operators.acceptance import conclude, count_new, read_accepted
-from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
-from kube_actors.operators.comparison import Mask
-from kube_actors.operators.confirmation import Attempt
-from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
-from kube_actors.operators.grouping import index_of_cause
-from kube_actors.operators.injection_points import InjectionPoint, find_points
+from kube_actors.operators.judge import Mask, index_of_cause
+from kube_actors.operators.plan import (
+    InjectionPoint,
+    InvalidTest,
+    OperatorTest,
+    StepRejected,
+    find_points,
+    variant,
+)
 from kube_actors.operators.record import Record
-from kube_actors.operators.run import check_start, run_once
+from kube_actors.operators.report import Verdict, abbreviate
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.generation import (
     MID_RECONCILE,
@@ -31,8 +32,21 @@ from kube_actors.operators.scenarios.generation import (
 from kube_actors.operators.scenarios.judge import Judge
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
-from kube_actors.operators.search import Progress, default_jobs, search
-from kube_actors.operators.verdict import Verdict, abbreviate
+from kube_actors.operators.search import (
+    SEED,
+    Attempt,
+    Baseline,
+    Checkpoints,
+    Progress,
+    can_fork,
+    check_start,
+    conclude,
+    count_new,
+    default_jobs,
+    read_accepted,
+    run_once,
+    search,
+)
 
 TIME_S = 300.0
 _SHARES, _COMMAND_SHARES = (1, 2), (4, 10)

@@ -9,12 +9,10 @@ from attrs import evolve, frozen
 from kube_actors.api import Kind, Object
 from kube_actors.api.definitions import served_kinds
 from kube_actors.campaign import suggestion
-from kube_actors.operators.definition import InvalidTest, OperatorTest
-from kube_actors.operators.paths import direct_steps
+from kube_actors.operators.plan import InvalidTest, OperatorTest, Step, direct_steps
 from kube_actors.operators.record import State
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
 from kube_actors.operators.stand_ins import matches
-from kube_actors.operators.steps import Step
 
 OWN = "steps"
 """The name of the scenario that the user has written."""

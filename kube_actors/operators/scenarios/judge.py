@@ -2,18 +2,14 @@
 
 from attrs import evolve
 
-from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.checkpoints import SEED
-from kube_actors.operators.confirmation import Attempt, Plan
-from kube_actors.operators.definition import OperatorTest
-from kube_actors.operators.grouping import add_finding, index_of_cause
-from kube_actors.operators.paths import ORACLE
+from kube_actors.operators.judge import ORACLE, add_finding, index_of_cause
+from kube_actors.operators.plan import OperatorTest, Plan
 from kube_actors.operators.record import Record
+from kube_actors.operators.report import Diagnosis, RunResult
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
 from kube_actors.operators.scenarios.probe import Probe, failures
-from kube_actors.operators.search import confirm
-from kube_actors.operators.verdict import Diagnosis, RunResult
+from kube_actors.operators.search import SEED, Attempt, Baseline, confirm
 
 
 class Judge:

@@ -7,12 +7,11 @@ from typing import NamedTuple
 from attrs import evolve
 
 from kube_actors.faults import Traced
-from kube_actors.operators.injection_points import InjectionPoint
-from kube_actors.operators.ordering import Site, Yields, sites_of
+from kube_actors.operators.plan import InjectionPoint, Site, Yields, sites_of
 from kube_actors.operators.record import Change, Record, is_custom, is_write
+from kube_actors.operators.report import changed_fields
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.mutations import Mutation
-from kube_actors.operators.timeline import changed_fields
 
 _EARLY_MAX = 4
 """The scenarios of one family that go ahead of the others; a sample may have dozens."""

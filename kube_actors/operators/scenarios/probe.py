@@ -9,19 +9,22 @@ from itertools import accumulate, chain
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
-from kube_actors.operators.checkpoints import Checkpoints
-from kube_actors.operators.comparison import Mask
-from kube_actors.operators.definition import OperatorTest, StepRejected, variant
-from kube_actors.operators.fields import Difference
-from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_recently
-from kube_actors.operators.grouping import index_of_cause
-from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
-from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
-from kube_actors.operators.run import run_once
+from kube_actors.operators.judge import (
+    FAILING,
+    ORACLE,
+    Mask,
+    compare_paths,
+    has_consumed,
+    index_of_cause,
+    outside_calls,
+    unmet_goals,
+    wrote_recently,
+)
+from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
+from kube_actors.operators.record import WARNINGS, Change, Difference, Record, is_custom, reactions
+from kube_actors.operators.report import Diagnosis
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
-from kube_actors.operators.steps import Step
-from kube_actors.operators.timing import extended, reactions
-from kube_actors.operators.verdict import Diagnosis
+from kube_actors.operators.search import Checkpoints, run_once
 
 _RECENT_MAX = 16
 """The number of runs that are kept, as several scenarios may need the same."""
@@ -220,7 +223,7 @@ class Prober:
         user_objects = _specs(record, [obj for step in steps for obj in step.applied])
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
         moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
-        changes = (moment.what for moment in reactions(moments, self.mask))
+        changes = (moment.what for moment in reactions(moments, self.mask.matters))
         return any(
             isinstance(change, Change) and change.key not in user_objects for change in changes
         )

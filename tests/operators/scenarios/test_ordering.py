@@ -6,13 +6,13 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Key, Mask, Moment, Record
-from kube_actors.operators.injection_points import parse_point
-from kube_actors.operators.paths import compare_paths
+from kube_actors.operators.judge.paths import compare_paths
+from kube_actors.operators.plan.injection_points import parse_point
+from kube_actors.operators.plan.steps import Step
 from kube_actors.operators.record import Change
 from kube_actors.operators.scenarios import Scenario
 from kube_actors.operators.scenarios.mutations import Mutation
 from kube_actors.operators.scenarios.novelty import InjectionQueue, ScenarioQueue
-from kube_actors.operators.steps import Step
 
 
 def record_with_patch(resource: str, end: Any = ()) -> Record:

@@ -1,0 +1,216 @@
+"""Grouping of failed runs by their likely cause. Pure.
+
+Two runs share a cause if they end with the same exception at the same line, or else have the same
+symptom, such as the first difference of their final states. Runs that differ in both still share
+one if like faults hit the same request, and the same resource ends wrong.
+"""
+
+import hashlib
+import re
+from collections.abc import Sequence
+
+from attrs import frozen
+
+from kube_actors.faults import Traced
+from kube_actors.operators.plan import InjectionPoint
+from kube_actors.operators.record import (
+    COUNT,
+    SAFETY,
+    Difference,
+    LoggedError,
+    Record,
+    Remark,
+    is_successful_write,
+    is_write,
+    logged_errors,
+)
+
+_SITUATIONS = {
+    "crash-before": "a restart",
+    "crash-after": "a restart",
+    "kill:operator": "a restart",
+    "api-lose-answer": "a failed request",
+    "api-status:500": "a failed request",
+    "api-status:429": "a failed request",
+    "conflict": "a failed request",
+    "kill:master": "a failed request",
+    "api-delay": "a stale view",
+    "api-hold-event": "a stale view",
+    "time-travel": "a stale view",
+    "api-expire-watch": "a broken watch",
+    "api-cut-watch": "a broken watch",
+}
+_UNACKNOWLEDGED = ("crash-after", "api-lose-answer")
+"""After either, a write has happened and the operator does not know it."""
+_SAME_EFFECT = (
+    {"api-expire-watch", "kill:operator"},  # Events are missed.
+    {"api-expire-watch", "api-hold-event", "api-delay"},  # The view is stale for a while.
+    {"api-expire-watch", "api-cut-watch", "kill:master"},  # A watch breaks.
+)
+_KLOG_SOURCE = re.compile(r"E\d{4} \S+ +\d+ (\S+:\d+)\]")
+_PARTICULARS = re.compile(r"/\S+|\w*\d\w*|(, at last:|; its last write:|; another fault-free).*")
+"""The parts of a violation's text that vary between runs with one cause."""
+
+
+@frozen
+class Cause:
+    """The signature by which failed runs are grouped: their faults and their symptom.
+
+    ``symptom`` describes the violation without numbers and values. If the final state was wrong,
+    ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
+    restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
+    ``exception`` is the signature of the error that the operator ended with. ``secrets`` are the
+    Secrets in the lines that leaked a value. ``abandoned`` is a failed write that it logged and
+    never repeated, with the line that logged it.
+    """
+
+    invariant: str
+    subject: str
+    symptom: str
+    faults: tuple[InjectionPoint, ...]
+    exited: bool
+    interrupted: str = ""
+    exception: str = ""
+    logged_error: bool = False
+    secrets: frozenset[str] = frozenset()
+    abandoned: str = ""
+
+    @property
+    def id(self) -> str:
+        """An identifier that depends on no seed, point, step or value. Users store it."""
+        situations = sorted({self._situation(point) for point in self.faults})
+        text = "\n".join((self.symptom, *situations))
+        return f"{self.invariant}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+
+    @property
+    def situation(self) -> str:
+        """The fault that the operator does not survive, such as "a restart"."""
+        return " and ".join(dict.fromkeys(map(self._situation, self.faults)))
+
+    def same_symptom(self, other: "Cause") -> bool:
+        """Check whether both violate the same invariant in the same way."""
+        return (self.invariant, self.symptom) == (other.invariant, other.symptom)
+
+    def explains(self, other: "Cause") -> bool:
+        """Check whether another failed run, which may have more faults, has this cause."""
+        if self.secrets & other.secrets or (self.abandoned and self.abandoned == other.abandoned):
+            return True
+        if self.exception and other.exception:
+            return self.exception == other.exception or self.same_trigger(other)
+        is_alike = self.same_symptom(other) and self._gave_up == other._gave_up
+        return is_alike or self.same_trigger(other)
+
+    @property
+    def _gave_up(self) -> bool:
+        """True if it logged a failed request and went on, which points to its error handling."""
+        return self.logged_error and self.situation == "a failed request"
+
+    def same_trigger(self, other: "Cause") -> bool:
+        """Check whether like faults made another run fail in a like way."""
+
+        def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
+            """Check whether two faults put the operator in the same kind of situation."""
+            both_unacknowledged = (
+                point.fault in _UNACKNOWLEDGED and other_point.fault in _UNACKNOWLEDGED
+            )
+            same_situation = self._situation(point) == other._situation(other_point)
+            same_situation |= any(
+                {point.fault, other_point.fault} <= faults for faults in _SAME_EFFECT
+            )
+            return same_situation or (
+                both_unacknowledged and _request(point) == _request(other_point)
+            )
+
+        if self.same_symptom(other):
+            if self.interrupted and self.interrupted == other.interrupted:
+                return True
+            return all(
+                any(alike(point, other_point) for other_point in other.faults)
+                for point in self.faults
+            )
+        if not self.subject or self.subject != other.subject:
+            return False
+        if not len(self.faults) == len(other.faults) == 1:
+            return False
+        point = self.faults[0]
+        other_point = other.faults[0]
+        return alike(point, other_point) and _request(point) == _request(other_point)
+
+    def _situation(self, point: InjectionPoint) -> str:
+        return "a restart" if self.exited else _SITUATIONS[point.fault]
+
+
+def cause_of(
+    invariant: str,
+    record: Record,
+    differences: Sequence[Difference],
+    faults: tuple[InjectionPoint, ...],
+) -> Cause:
+    """Describe a violation so that those which differ only in names and numbers are equal."""
+    interrupted = _interrupted(record, faults[0]) if len(faults) == 1 else ""
+    errors = logged_errors(record.output, first_fault_s(record))
+    # A safety violation is complete when it happens, whatever fails later.
+    exception = "" if invariant in SAFETY else _final_exception(errors)
+    course = (faults, record.exited, interrupted, exception, bool(errors))
+    if not differences:
+        text = record.violations[invariant].text
+        symptom = _PARTICULARS.sub("", text).strip()
+        secrets = _secrets_logged_with(text, record) if invariant == "no-secret-logged" else ()
+        return Cause(invariant, "", symptom, *course, frozenset(secrets))
+    key, path, actual, expected = differences[0]
+    if path == COUNT:
+        path = "extra" if actual > expected else "missing"
+    symptom = re.sub(r"\d+", "", f"{key} {path}")
+    abandoned = _abandoned_write(record, key.resource, errors)
+    return Cause(invariant, key.resource, symptom, *course, abandoned=abandoned)
+
+
+def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
+    """Describe the last write of a resource, if it failed and klog names the line that noticed."""
+    writes = [line for line in record.lines if is_write(line) and line.resource == resource]
+    source = _KLOG_SOURCE.match(errors[-1].text) if errors else None
+    if source and writes and writes[-1].code >= 400:
+        return f"{writes[-1].verb} {resource} at {source[1]}"
+    return ""
+
+
+def first_fault_s(record: Record) -> float:
+    """Return the time of a run's first fault, or 0 if it has none."""
+    remarks = ((at_s, what) for at_s, _, what in record.moments if isinstance(what, Remark))
+    return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
+
+
+def _secrets_logged_with(violation: str, record: Record) -> list[str]:
+    """Name the Secret that a violation is about, and the others in the same lines of the log."""
+    marker = f"‹{violation.removesuffix(' is in its output')}›"
+    lines = (line for line in record.log.splitlines() if marker in line)
+    return re.findall(r"‹\S+ of secrets (\S+?)›", " ".join((marker, *lines)))
+
+
+def _final_exception(errors: Sequence[LoggedError]) -> str:
+    """Return the signature of the last error, if it has the operator's own frames or recurs."""
+    if not errors:
+        return ""
+    *earlier, last = errors
+    is_telling = last.stack or last.signature in {error.signature for error in earlier}
+    return last.signature if is_telling else ""
+
+
+def _interrupted(record: Record, point: InjectionPoint) -> str:
+    """Describe the last write that took effect in the step in which a fault failed a request."""
+    if point.fault in _UNACKNOWLEDGED:
+        return " ".join(_request(point))
+    last_write = ""
+    last_step = -1
+    if point.verb and _SITUATIONS[point.fault] in ("a restart", "a failed request"):
+        for _, step, event in record.moments:
+            if isinstance(event, Remark) and event.who == "fault":
+                return last_write if step == last_step else ""
+            if isinstance(event, Traced) and is_successful_write(event):
+                last_write = f"{event.verb} {event.resource}"
+                last_step = step
+    return ""
+
+
+def _request(point: InjectionPoint) -> tuple[str, str]:
+    return point.verb, point.resource

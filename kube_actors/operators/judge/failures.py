@@ -1,0 +1,177 @@
+"""Failed runs, and their grouping by cause across runs and scenarios. Pure."""
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import NamedTuple, Self, TypeVar
+
+from attrs import evolve, field, frozen
+
+from kube_actors._base.compat_hooks import current_word
+from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
+from kube_actors.operators.judge.paths import ORACLE
+from kube_actors.operators.plan import InjectionPoint
+from kube_actors.operators.record import (
+    INVARIANTS,
+    Change,
+    Difference,
+    LoggedError,
+    Record,
+    collapse,
+    error_signatures,
+    logged_errors,
+)
+
+
+def _invariant_name(name: str) -> str:
+    return current_word(INVARIANTS, name)
+
+
+class Trigger(NamedTuple):
+    """A further failed run with the same cause as a finding.
+
+    ``symptom`` is empty if the run also failed in the same way as the finding.
+    """
+
+    faults: tuple[InjectionPoint, ...]
+    description: str
+    replay: str
+    symptom: str = ""
+    scenario: str = ""
+    cause: Cause | None = None
+
+
+@frozen
+class Failure:
+    """One cause of failed runs, with the records that explain it.
+
+    Attributes:
+        invariant: The name of the violated invariant.
+        faults: The faults that it takes; none of them can be left out.
+        record: A run with only these faults.
+        run: The number of runs with faults up to the one that found it.
+        replay: The options or the command that repeat that run.
+        repeats: Whether a second run violated the same invariant.
+        differences: How the final state differs from the expected one, with metadata last.
+        divergence: The first change in the store that the fault-free run did not make.
+        also: The other runs that failed from the same cause.
+        scenario: The name of the generated scenario, if there is one.
+        reference: The run that it was compared with; None stands for the fault-free one.
+        revealed_by: For a bug that takes no fault, the faults of the run that showed it.
+        recurrence: In how many of how many repetitions it showed again, if runs can differ.
+    """
+
+    invariant: str = field(converter=_invariant_name)
+    faults: tuple[InjectionPoint, ...]
+    record: Record
+    run: int = 0
+    replay: str = ""
+    repeats: bool = True
+    differences: tuple[Difference, ...] = field(default=(), kw_only=True)
+    divergence: Change | None = field(default=None, kw_only=True)
+    also: tuple[Trigger, ...] = field(default=(), kw_only=True)
+    scenario: str = field(default="", kw_only=True)
+    reference: Record | None = field(default=None, kw_only=True, repr=False)
+    revealed_by: tuple[InjectionPoint, ...] = field(default=(), kw_only=True)
+    recurrence: tuple[int, int] | None = field(default=None, kw_only=True)
+
+    @property
+    def text(self) -> str:
+        """The violation in one line."""
+        return self.record.violations[self.invariant].text
+
+    @cached_property
+    def cause(self) -> Cause:
+        """The key by which failed runs are grouped."""
+        return cause_of(self.invariant, self.record, self.differences, self.faults)
+
+    @property
+    def id(self) -> str:
+        """The identifier by which a file of accepted findings names this one."""
+        return self.cause.id
+
+    @property
+    def ids(self) -> list[str]:
+        """``id``, and the identifiers that its other runs would have as findings of their own."""
+        return list(dict.fromkeys(cause.id for cause in self.causes))
+
+    @cached_property
+    def causes(self) -> list[Cause]:
+        """Its own ``cause``, and those of its other runs that have no faults to spare.
+
+        An exception is kept only if the ``reference`` shows that a good run does not have it.
+        """
+        others = (run.cause for run in self.also if run.cause and len(run.faults) <= 1)
+        causes = (self.cause, *others)
+        raised = {cause.exception for cause in causes} - {""}
+        usual = error_signatures(self.reference.output) if raised and self.reference else raised
+        kept = (evolve(each, exception="") if each.exception in usual else each for each in causes)
+        return list(dict.fromkeys(kept))
+
+    def explains(self, other: "Failure") -> bool:
+        """Check whether another failed run has the cause of one of this finding's runs."""
+        cause = other.cause
+        alike = bool(self.faults) == bool(other.faults)
+        return alike and any(known.explains(cause) for known in self.causes)
+
+    def including(self, other: "Failure") -> Self:
+        """Return this finding with another failed run of the same cause."""
+        scenario = [f"scenario {other.scenario}"] if other.scenario else []
+        description = "; ".join((*scenario, *other.record.injected))
+        symptom = "" if self.cause.same_symptom(other.cause) else other.text
+        run = Trigger(other.faults, description, other.replay, symptom, other.scenario, other.cause)
+        return evolve(self, also=(*self.also, run))
+
+    @property
+    def error(self) -> LoggedError | None:
+        """The last exception that the operator logged; with faults, the last that they caused."""
+        usual = error_signatures(self.reference.output) if self.faults and self.reference else ()
+        errors = reversed(logged_errors(self.record.output, first_fault_s(self.record)))
+        return next((error for error in errors if error.signature not in usual), None)
+
+    @property
+    def rows(self) -> list[Difference]:
+        """The ``differences``, with one for each subtree that is missing or left over."""
+        expected = self.reference.end if self.reference else {}
+        return collapse(self.differences, self.record.end, expected)
+
+
+_F = TypeVar("_F", bound=Failure)
+
+
+def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
+    """Return the index of the finding with the same cause."""
+    for index, known in enumerate(findings):
+        if finding.invariant == known.invariant == ORACLE:
+            exception = finding.causes[0].exception
+            is_same_error = exception and exception == known.causes[0].exception
+            fields = [each.differences[0][:2] for each in (known, finding) if each.differences]
+            is_same_field = len(fields) == 2 and fields[0] == fields[1]
+            if is_same_error or is_same_field or _subject(known) == _subject(finding):
+                return index
+        elif known.explains(finding) or _follows_from_stuck_deletion(known, finding):
+            return index
+    return None
+
+
+def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
+    """Check for a state that differs by an object which is known never to go."""
+    stuck = (key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp")
+    is_lasting = known.invariant == "finalizers" and not known.faults
+    return is_lasting and any(known.text.startswith(f"{key} ") for key in stuck)
+
+
+def _subject(finding: Failure) -> tuple[object, ...]:
+    """Return the key that groups path-dependence findings, whichever field was changed."""
+    if not finding.differences:
+        return (finding.cause.symptom,)
+    key, _, actual, expected = finding.differences[0]
+    return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
+
+
+def add_finding(findings: list[_F], finding: _F) -> int:
+    """Add a finding, or list it under the one with the same cause; return the index."""
+    if (index := index_of_cause(findings, finding)) is None:
+        findings.append(finding)
+        return len(findings) - 1
+    findings[index] = findings[index].including(finding)
+    return index

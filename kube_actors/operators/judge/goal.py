@@ -1,0 +1,317 @@
+"""Signs that an operator never reached its goal in a fault-free run. Pure.
+
+Such an operator ends in the same unfinished state with and without faults, so a pass means little.
+"""
+
+import re
+import sys
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import pairwise
+from typing import Any
+
+import orjson
+
+from kube_actors.api import Object
+from kube_actors.faults import Traced
+from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.record import (
+    NOISE,
+    Key,
+    LogLine,
+    Record,
+    Remark,
+    fields_of,
+    is_custom,
+    is_error,
+    is_successful_write,
+    is_write,
+    key_of,
+    last_error,
+    readable,
+    template_of,
+    truncated,
+)
+
+FAILING = "has a handler that is still failing"
+_BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
+_GOOD_CONDITIONS = ("Ready", "Available", "Reconciled", "Synced")
+_BAD_CONDITIONS = ("Failed", "Degraded", "Stalled", "ReplicaFailure")
+_GAVE_UP = re.compile(r"' failed (permanently|with an exception and will stop)")
+_PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError")
+_DIALLED = re.compile(r"(?<=the operator's )(lookup of|connection to) [^\s:]+")
+_INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
+_MESSAGE_MAX = 160
+_OWNERS_MAX = 4
+
+UNREACHABLE = re.compile(
+    r"connection refused|connect call failed|no such host|network is unreachable|no route to host"
+    r"|name or service not known|failure in name resolution|i/o timeout|ECONNREFUSED|ENOTFOUND",
+    re.IGNORECASE,
+)
+"""The ways in which the C library, Go, asyncio and Node.js word a failed connection."""
+_BURST_S = 0.5
+"""Failures that are closer together belong to one attempt."""
+_TEXT_MAX = 160
+
+
+def unmet_goals(record: Record, steps: int) -> list[str]:
+    """Describe what is unfinished at the end of a scenario of so many ``steps``."""
+    changed = {change.key for change in record.changes} - _bystanders(record)
+    problems = [
+        f"{key} {problem}"
+        for key, obj in sorted(record.end.items())
+        if key in changed
+        for problem in (*_failing_handlers(obj), *_readiness_problems(key, obj))
+    ]
+    problems += _failing_requests(record, steps)
+    if steps and not record.wrote:
+        problems.append("it writes nothing, so there is no final state to compare")
+    after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
+    end = next(after_scenario, sys.maxsize)
+    lines = [line for line in record.output if line.position <= end]
+    if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
+        problems.append(_shorten(permanent_failures[-1].text))
+    writes = [at_s for at_s, _, event in record.moments[:end] if is_successful_write(event)]
+    lines = without_probes(lines)
+    if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
+        problems.append(f"its last action was to log {_shorten(error.text)}")
+    return problems
+
+
+def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
+    """Drop kopf's complaints that it may not list CRDs, without which it works all the same."""
+    return [line for line in lines if not _PROBE.search(line.text)]
+
+
+def unfinished_work(record: Record, steps: int) -> list[str]:
+    """List a run's ``unmet_goals``, its first endless retry, and writes denied at its start.
+
+    Retries do not count if all goals are met and every custom object says that it is ready: what
+    fails is then optional.
+    """
+    problems = unmet_goals(record, steps)
+    statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
+    if problems or not (statuses and all(map(_is_ready, statuses))):
+        problems += endless_retries(record, steps)[:1]
+    if steps and not problems and not any(real_work(record.moments)):
+        problems.append(_describe_idleness(record))
+    problems += (f"`{request}` is forbidden to it" for request in forbidden_at_start(record))
+    return list(dict.fromkeys(problems))
+
+
+def _describe_idleness(record: Record) -> str:
+    text = "it writes only bookkeeping, such as finalizers or kopf's annotations"
+    reads = [
+        line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
+    ]
+    absent = [line.about for line in reads if line.code == 404]
+    return f"{text}; `{absent[0]}` finds nothing" if absent else text
+
+
+def forbidden_at_start(record: Record) -> list[str]:
+    """Name the writes that were denied at the start, after which the operator worked without them.
+
+    An operator for one namespace may try to register a webhook, and do without if it cannot.
+    """
+    denied: dict[int, set[str]] = {0: set(), 1: set()}
+    for _, step, event in record.moments:
+        if step in denied and isinstance(event, Traced) and is_write(event) and event.code == 403:
+            denied[step].add(event.about)
+    worked = any(step == 1 and is_successful_write(event) for _, step, event in record.moments)
+    return sorted(denied[0] - denied[1]) if worked else []
+
+
+def _is_ready(status: Any) -> bool:
+    fields = dict(fields_of(status))
+    states = {str(value).title() for path, value in fields.items() if path.count(".") == 1}
+    return any(
+        name in states or fields.get(f".conditions[{name}].status") == "True"
+        for name in _GOOD_CONDITIONS
+    )
+
+
+def wrote_recently(record: Record, steps: int) -> bool:
+    """Check whether the operator tried a write in the second half of the last of its ``steps``."""
+    began_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
+    ended_s = next(
+        (moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s
+    )
+    middle_s = (began_s + ended_s) / 2
+    late = (event for at_s, step, event in record.moments if step == steps and at_s > middle_s)
+    return any(isinstance(event, Traced) and is_write(event) for event in late)
+
+
+def outside_calls(record: Record) -> set[str]:
+    """Describe the operator's attempts to reach a pod or another server, which are not real."""
+    dialled = {match[0] for note in record.remarks if (match := _DIALLED.search(note.text))}
+    if not dialled and (record.refusals or UNREACHABLE.search(record.log)):
+        dialled = {"a connection that fails"}
+    return dialled | {line.resource for line in record.lines if line.resource in _INTO_PODS}
+
+
+def _bystanders(record: Record) -> set[Key]:
+    """Return the setup's built-in objects that the operator never wrote, and their dependents."""
+    created_after_setup = {change.key for change in record.changes if change.before is None}
+    by_uid = {obj["metadata"].get("uid"): key for key, obj in record.end.items()}
+
+    def root_owner(key: Key) -> Key:
+        for _ in range(_OWNERS_MAX):
+            owners = record.end[key]["metadata"].get("ownerReferences")
+            if not owners or owners[0].get("uid", "") not in by_uid:
+                break
+            key = by_uid[owners[0]["uid"]]
+        return key
+
+    roots = {key: root_owner(key) for key in record.end}
+    written_roots = {roots.get(key_of(line)) for line in record.lines if is_write(line)}
+    return {
+        key
+        for key, root in roots.items()
+        if not (root in created_after_setup or root in written_roots or is_custom(root))
+    }
+
+
+def _failing_handlers(obj: Object) -> Iterator[str]:
+    """Read the progress that kopf stores, in annotations or the status, for unfinished handlers."""
+    stored: dict[str, Any] = {}
+    for name, text in (obj["metadata"].get("annotations") or {}).items():
+        with suppress(ValueError):
+            stored[name.rpartition("/")[2]] = orjson.loads(text)
+    with suppress(TypeError, KeyError):
+        stored = obj["status"]["kopf"]["progress"] | stored
+    for name, progress in stored.items():
+        if isinstance(progress, dict) and progress.get("retries") and "success" in progress:
+            message = _shorten(progress.get("message") or "no message")
+            if not progress["success"]:
+                yield f"{FAILING}, {name}: {message}"
+
+
+def _readiness_problems(key: Key, obj: Object) -> Iterator[str]:
+    """Yield the first sign that an object is not ready: a condition, a container or its phase.
+
+    An object that is being deleted yields nothing.
+    """
+    status = obj.get("status")
+    if not isinstance(status, dict) or "deletionTimestamp" in obj["metadata"]:
+        return
+    conditions = status.get("conditions")
+    if not isinstance(conditions, list):
+        conditions = []
+    good = _GOOD_CONDITIONS if is_custom(key) else ("PodScheduled",)
+    for condition in conditions:
+        if not isinstance(condition, dict):
+            continue
+        kind, value = condition.get("type"), condition.get("status")
+        if (kind in good and value == "False") or (kind in _BAD_CONDITIONS and value == "True"):
+            reason = _shorten(condition.get("message") or condition.get("reason") or "no reason")
+            yield (
+                f"is unschedulable: {reason}"
+                if kind == "PodScheduled"
+                else f"has {kind}={value}: {reason}"
+            )
+            return
+    if (key.group, key.resource) == ("", "pods"):
+        for container in status.get("containerStatuses", ()):
+            if waiting := container.get("state", {}).get("waiting"):
+                yield f"does not start: {_shorten(waiting.get('message') or waiting.get('reason'))}"
+                return
+    phase = status.get("phase") or status.get("state")
+    if str(phase).lower() in _BAD_PHASES:
+        yield f"is still {phase}"
+
+
+def _failing_requests(record: Record, steps: int) -> Iterator[str]:
+    """Name the writes that were rejected in the last step, and did not succeed later."""
+    requests = [
+        moment.what
+        for moment in record.moments
+        if moment.step == steps and isinstance(moment.what, Traced)
+    ]
+    last_writes = {line.about: line for line in requests if is_write(line)}
+    for line in last_writes.values():
+        if line.code >= 400 and line.code not in (404, 409):
+            yield f"`{line.about}` still fails with {line.code}"
+
+
+def _shorten(text: object) -> str:
+    return truncated(" ".join(str(text).split()), _MESSAGE_MAX)
+
+
+def endless_retries(record: Record, steps: int) -> list[str]:
+    """Describe the failures that still recur at the end of the last of so many ``steps``."""
+    end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
+    step_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
+    remarks = {
+        moment.what.text: moment.at_s
+        for moment in record.moments
+        if isinstance(moment.what, Remark)
+    }
+    cleared_s = remarks.get("delete everything", record.lasted_s)
+    after_restart = set()
+    times: dict[str, list[float]] = defaultdict(list)
+    texts: dict[str, str] = {}
+    failures = [
+        *_failed_connections(record),
+        *_failed_requests(record, steps),
+        *_logged_errors(record),
+    ]
+    for at_s, text in failures:
+        template = template_of(text)
+        if at_s <= end_s and (not times[template] or at_s > times[template][-1] + _BURST_S):
+            times[template].append(at_s)
+            texts[template] = text
+        elif end_s < at_s < cleared_s and times[template] and times[template][-1] >= step_s:
+            after_restart.add(template)
+    return [
+        text
+        for template, text in texts.items()
+        if template in after_restart or _is_still_retried(times[template], end_s)
+    ]
+
+
+def _is_still_retried(times_s: list[float], end_s: float) -> bool:
+    """Check that the next attempt is not overdue, even with exponential back-off."""
+    gaps_s = [later - earlier for earlier, later in pairwise(times_s[-3:])]
+    if not gaps_s:
+        return False
+    # Back-off may double the gap. A single gap is weaker evidence, so it gets no such allowance.
+    factor = 2.1 if len(gaps_s) > 1 else 0.9
+    return end_s - times_s[-1] < factor * max(gaps_s)
+
+
+def _failed_connections(record: Record) -> Iterator[tuple[float, str]]:
+    for at_s, target in record.refusals:
+        yield at_s, f"it keeps failing to connect to {target}"
+
+
+def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
+    """Yield the requests that still fail. A read's 404 counts only if a spec names the object."""
+    named_in_specs = {
+        value
+        for key, obj in record.end.items()
+        for _, value in fields_of(obj.get("spec") if is_custom(key) else None)
+        if value != key.name
+    }
+    requests = [
+        (at_s, event)
+        for at_s, step, event in record.moments
+        if step <= steps
+        and isinstance(event, Traced)
+        and event.code
+        and event.resource not in NOISE
+    ]
+    last_codes = {line.about: line.code for _, line in requests}
+    for at_s, line in requests:
+        if line.code < 400 or last_codes[line.about] < 400 or not line.resource:
+            continue
+        harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
+        if not harmless and (line.code != 404 or is_write(line) or line.name in named_in_specs):
+            yield at_s, f"`{line.about}` still fails with {line.code}"
+
+
+def _logged_errors(record: Record) -> Iterator[tuple[float, str]]:
+    for line in record.output:
+        if is_error(line.text) or UNREACHABLE.search(line.text):
+            yield line.at_s, f"it keeps logging {readable(line.text)[:_TEXT_MAX]}"

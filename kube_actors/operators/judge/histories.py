@@ -1,0 +1,157 @@
+"""Recognizes the histories that an operator keeps in objects, by the way they grow. Pure.
+
+A history records the way to a state, which faults do change. So only its newest entry is compared.
+It gains entries at one end and leaves the older ones alone. A list of members may grow like that
+too, so the entries must also have times, or follow another field such as ``status.state``.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import orjson
+
+from kube_actors.operators.record import Record, fields_of, has_time, is_custom
+
+
+class History(NamedTuple):
+    """The index of a history's newest entry, and the fields that refer to the entry before it."""
+
+    newest: int
+    relative: frozenset[str] = frozenset()
+
+    def latest(self, value: Any) -> Any:
+        """Return the part of a history that is compared."""
+        if not (entries := _entries(value)):
+            return value
+        entry = entries[self.newest]
+        if isinstance(entry, dict):
+            entry = {name: part for name, part in entry.items() if name not in self.relative}
+        return [entry]
+
+
+Histories = Mapping[tuple[str, str], History]
+"""By resource and field path."""
+
+
+class _Version(NamedTuple):
+    entries: list[Any]
+    parent: dict[str, Any]
+
+
+def find_histories(
+    records: Iterable[Record], resources: Collection[str], given: Collection[str]
+) -> Histories:
+    """Find the fields that grew as a history in one of the runs, and were rewritten in none."""
+    histories: dict[tuple[str, str], History] = {}
+    rewritten = set()
+    for record in records:
+        names = {change.key.name for change in record.changes}
+        for change in record.changes:
+            if change.key.resource not in resources:
+                continue
+            skipped = (".spec",) if is_custom(change.key) else (".spec", ".status")
+            for path, old, new in _changed_lists(change.before, change.after, "", skipped):
+                field = change.key.resource, path
+                if (end := _growing_end(old.entries, new.entries)) is None:
+                    if not _is_amended(old.entries, new.entries):
+                        rewritten.add(field)
+                elif _is_history(old, new, end, given, names - {change.key.name}):
+                    relative = _relative_fields(old.entries[end], new.entries[end])
+                    if field in histories:
+                        relative |= histories[field].relative
+                    histories[field] = History(end, relative)
+    return {field: history for field, history in histories.items() if field not in rewritten}
+
+
+def _entries(value: Any) -> list[Any]:
+    """Read a list, or a string that holds a JSON list or one entry on each line."""
+    if not isinstance(value, str):
+        return value if isinstance(value, list) else []
+    with suppress(ValueError):
+        if value.startswith("["):
+            return list(orjson.loads(value))
+    return value.splitlines()
+
+
+def _changed_lists(
+    before: Any, after: Any, path: str, skipped: Collection[str]
+) -> Iterator[tuple[str, _Version, _Version]]:
+    """Yield the path and both versions of each list that changed, outside the ``skipped`` paths.
+
+    A string counts as a list, as ``_entries`` reads it. Neither version may be empty.
+    """
+    if not (isinstance(before, dict) and isinstance(after, dict)) or path in skipped:
+        return
+    for name, value in after.items():
+        if value != before.get(name):
+            yield from _changed_lists(before.get(name), value, f"{path}.{name}", skipped)
+            if (old := _entries(before.get(name))) and (new := _entries(value)):
+                yield f"{path}.{name}", _Version(old, before), _Version(new, after)
+
+
+def _growing_end(old: list[Any], new: list[Any]) -> int | None:
+    """Return -1 or 0 if entries were appended or prepended. A full history drops its oldest."""
+    for dropped in range(len(old)):
+        overlap = len(old) - dropped
+        if len(new) > overlap and len(new) >= len(old):
+            if new[:overlap] == old[dropped:]:
+                return -1
+            if new[-overlap:] == old[:overlap]:
+                return 0
+    return None
+
+
+def _is_amended(old: list[Any], new: list[Any]) -> bool:
+    """Check whether only the newest entry changed, as when it gets its outcome or a new time."""
+    overlap = len(old) - 1
+    return len(new) > overlap and (
+        new[:overlap] == old[:-1] or new[len(new) - overlap :] == old[1:]
+    )
+
+
+def _is_history(
+    old: _Version, new: _Version, end: int, given: Collection[str], names: set[str]
+) -> bool:
+    """Check whether a list that grew at ``end`` is a history rather than a list of members."""
+    entries = new.entries
+    names_by_entry = [frozenset(_strings(entry) & names) for entry in entries]
+    if all(names_by_entry) and len(set(names_by_entry)) == len(entries):
+        return False  # It lists objects, and none of them may be missing.
+    mirrored = _mirrored_fields(old, end) & _mirrored_fields(new, end)
+    if any(old.parent[name] != new.parent[name] for name in mirrored):
+        return True
+    if all(isinstance(entry, dict) and {"type", "status"} <= entry.keys() for entry in entries):
+        # By the API conventions, all conditions of distinct types hold at once.
+        return len({str(entry["type"]) for entry in entries}) < len(entries)
+    return all(has_time(str(entry), given) for entry in entries)
+
+
+def _strings(entry: Any) -> set[str]:
+    return {value for _, value in fields_of(entry) if isinstance(value, str)}
+
+
+def _mirrored_fields(version: _Version, end: int) -> set[str]:
+    """Name the sibling fields of a list whose values its newest entry repeats.
+
+    For example, the entry ``ClusterReady`` repeats ``state: ready``.
+    """
+    texts = [text.lower() for text in _strings(version.entries[end])]
+    return {
+        name
+        for name, value in version.parent.items()
+        if isinstance(value, str) and value.isalpha()
+        if any(text.endswith(value.lower()) for text in texts)
+    }
+
+
+def _relative_fields(previous: Any, entry: Any) -> frozenset[str]:
+    """Name the fields that number the entries, or repeat the state that came before."""
+    if not (isinstance(previous, dict) and isinstance(entry, dict)):
+        return frozenset()
+    return frozenset(
+        name
+        for name, value in entry.items()
+        if (type(value) is int and previous.get(name) == value - 1)
+        or (value and value != previous.get(name) and value in previous.values())
+    )

@@ -1,0 +1,76 @@
+"""The first stage: the user's test, its injection points, and the order and waits of its runs.
+
+It reads the user's files, and learns from fault-free records where to inject and how long to wait.
+It judges nothing.
+"""
+
+from kube_actors.operators.plan.checks import failure, unknown_name, unknown_resource
+from kube_actors.operators.plan.definition import (
+    InvalidTest,
+    NeedsProcess,
+    OperatorTest,
+    StartFailure,
+    StepRejected,
+    has_custom_group,
+    variant,
+)
+from kube_actors.operators.plan.injection_points import (
+    FAULTS,
+    InjectionPoint,
+    find_points,
+    parse_point,
+    random_points,
+)
+from kube_actors.operators.plan.ordering import (
+    Faults,
+    Plan,
+    PlanQueue,
+    Site,
+    Yields,
+    name_of,
+    sites_of,
+)
+from kube_actors.operators.plan.steps import SCENARIO_FORMAT, Step, direct_steps, parse_entry
+from kube_actors.operators.plan.timing import (
+    READS,
+    extended,
+    initial_timing,
+    last_change_s,
+    learn_timing,
+    with_recorded_steps,
+)
+
+__all__ = [
+    "FAULTS",
+    "Faults",
+    "InjectionPoint",
+    "InvalidTest",
+    "NeedsProcess",
+    "OperatorTest",
+    "Plan",
+    "PlanQueue",
+    "READS",
+    "SCENARIO_FORMAT",
+    "Site",
+    "StartFailure",
+    "Step",
+    "StepRejected",
+    "Yields",
+    "direct_steps",
+    "extended",
+    "failure",
+    "find_points",
+    "has_custom_group",
+    "initial_timing",
+    "last_change_s",
+    "learn_timing",
+    "name_of",
+    "parse_entry",
+    "parse_point",
+    "random_points",
+    "sites_of",
+    "unknown_name",
+    "unknown_resource",
+    "variant",
+    "with_recorded_steps",
+]

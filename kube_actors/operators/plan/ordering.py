@@ -1,0 +1,250 @@
+"""Estimates which injection point is the likeliest to reveal a new bug. Pure.
+
+A kind of injection, such as a crash after a create, starts with the yield that was measured on
+known bugs. The estimate falls with each run that shows nothing, and rises with each that gives a
+finding, or makes the operator send a new request or log a new line.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from functools import cache
+from itertools import pairwise
+from typing import NamedTuple
+
+from kube_actors.faults import EVENTS, Traced
+from kube_actors.operators.plan.injection_points import InjectionPoint
+from kube_actors.operators.record import (
+    NOISE,
+    Change,
+    Key,
+    Record,
+    is_successful_write,
+    key_of,
+    template_of,
+)
+
+_MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
+    "api-cut-watch": {"watch": (2, 23)},
+    "api-delay": {"create": (2, 17), "delete": (0, 1), "update": (0, 13)},
+    "api-expire-watch": {"watch": (3, 35)},
+    "api-hold-event": {"watch": (2, 50)},
+    "api-lose-answer": {"create": (3, 13), "delete": (1, 3), "update": (0, 13)},
+    "api-status:429": {"create": (0, 13), "delete": (1, 3), "update": (0, 13)},
+    "api-status:500": {"create": (1, 17), "delete": (1, 3), "get": (0, 13), "update": (1, 14)},
+    "conflict": {"update": (2, 14)},
+    "crash-after": {"create": (2, 13), "delete": (1, 3), "update": (0, 13)},
+    "crash-before": {"create": (0, 9), "delete": (1, 3), "update": (1, 9)},
+    "kill:master": {"": (2, 21)},
+    "kill:operator": {"": (1, 32)},
+    "time-travel": {"": (1, 32)},
+}
+"""The failed runs and all runs, by fault and verb, in ``benchmarks.simulation.operator_yield``."""
+_POOLED_RUNS = 10
+"""A verb has few runs, so its fault's overall yield is mixed in with this weight."""
+_VERBS = {"patch": "update", "POST": "create", "PUT": "update", "PATCH": "update", "GET": "get"}
+"""Verbs that count as another; those in capitals are calls to stand-ins."""
+_YIELD_MIN = 0.03
+_PRIOR_RUNS = 4
+"""The measured yield weighs as much as this many runs of the operator under test."""
+_PATTERN_WEIGHT = 4.0
+"""The factor for a site that fits a known pattern of bugs."""
+_NOVELTY = 0.1
+"""The worth of new behaviour, where that of a finding is 1."""
+Faults = tuple[InjectionPoint, ...]
+
+
+class Plan(NamedTuple):
+    """A run to make: its seed, its faults, and the command-line options that replay it.
+
+    ``is_repetition`` says that such a run has failed before.
+    """
+
+    seed: int
+    faults: Faults
+    replay: str
+    is_repetition: bool = False
+
+
+class Site(NamedTuple):
+    """An injection point, and the name of the object that it hits in the fault-free run.
+
+    With ``spans_recreation``, the operator is down or sent back in time across the deletion and
+    recreation of an object. It may then take one for the other, as in Sieve's stale-state bugs.
+    With ``repeats_deletion``, it is sent back to the step in which it deleted that object itself.
+    With ``splits_creations``, it crashes between creating an object and one that is named after it.
+    A single check that the first exists may guard both.
+    """
+
+    point: InjectionPoint
+    name: str
+    spans_recreation: bool = False
+    repeats_deletion: bool = False
+    splits_creations: bool = False
+    nth_of_name: int = 1
+
+
+def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
+    """Find the object that each point of a fault-free run is about."""
+    names = defaultdict(list)
+    deleted: dict[Key, int] = {}
+    recreations: dict[int, set[Key]] = defaultdict(set)
+    for _, step, event in record.moments:
+        if isinstance(event, Traced) and (not event.event or event.event in EVENTS):
+            names[step, event.verb, event.resource].append(event.name)
+        elif isinstance(event, Change) and event.after is None:
+            deleted[event.key] = step
+        elif isinstance(event, Change) and deleted.pop(event.key, step) == step - 1:
+            recreations[step].add(event.key)
+    writes = [
+        (step, line)
+        for _, step, line in record.moments
+        if isinstance(line, Traced) and is_successful_write(line)
+    ]
+    recreated_after_own_delete = {
+        step + 1
+        for step, line in writes
+        if line.verb == "delete" and key_of(line) in recreations.get(step + 1, ())
+    }
+    paired_creations = {
+        (step, line.verb, line.resource, line.name)
+        for (step, line), (following_step, following) in pairwise(writes)
+        if line.verb == following.verb == "create"
+        and line.name in following.name
+        and line.name != following.name
+        and (step, line.resource) == (following_step, following.resource)
+    }
+
+    def site(point: InjectionPoint) -> Site:
+        """Look up the object that a point hits, and the known patterns of bugs that it fits."""
+        hit_names = names[point.step, point.verb, point.resource]
+        name = hit_names[point.nth - 1] if 0 < point.nth <= len(hit_names) else ""
+        last_step = point.step if point.fault == "time-travel" else point.step + point.span
+        request = point.step, point.verb, point.resource, name
+        return Site(
+            point,
+            name,
+            spans_recreation=bool(point.span and not point.verb and last_step in recreations),
+            repeats_deletion=(point.fault, point.span) == ("time-travel", 1)
+            and last_step in recreated_after_own_delete,
+            splits_creations=point.fault == "crash-after" and request in paired_creations,
+            nth_of_name=hit_names[: point.nth].count(name),
+        )
+
+    return list(map(site, points))
+
+
+def kind_of(point: InjectionPoint) -> tuple[str, str]:
+    """Return the fault and the verb by which yields are counted."""
+    return point.fault, _VERBS.get(point.verb, point.verb)
+
+
+class Yields:
+    """The estimates of one search."""
+
+    def __init__(self) -> None:
+        self._tried: Counter[Hashable] = Counter()
+        self._rewards: dict[Hashable, float] = defaultdict(float)
+        self._seen: set[Hashable] = set()
+
+    def estimate(self, site: Site) -> float:
+        """Score how likely a run at this site is to find a bug; only the scores' order matters."""
+        fault, kind, request, target = _groups(site)
+        prior = _measured_yield(*kind_of(site.point))
+        rate = (prior * _PRIOR_RUNS + self._rewards[kind]) / (_PRIOR_RUNS + self._tried[kind])
+        repetition = 1 + self._tried[request] / 4 + self._tried[target]
+        # Every fault gets an early turn, and little goes wrong before the user's first step.
+        weight = 1.0
+        if not self._tried[fault]:
+            weight *= 2
+        if site.point.step == 0:
+            weight *= 0.2
+        patterns = sum([site.spans_recreation, site.splits_creations])
+        if site.repeats_deletion:
+            patterns += 2
+        return rate * weight * _PATTERN_WEIGHT**patterns / repetition
+
+    def take(self, site: Site) -> None:
+        """Count a run that is started, or that an earlier search has made."""
+        self._tried.update(_groups(site))
+
+    def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
+        """Learn from a run, which had a fault at ``point`` and gave ``found`` new findings."""
+        new = set(_behaviour(record)) - self._seen
+        self._seen |= new
+        if point and (found or new):
+            self._rewards[kind_of(point)] += 1 if found else _NOVELTY
+
+
+@cache
+def _measured_yield(fault: str, verb: str) -> float:
+    verbs = _MEASURED.get(fault, {"": (0, 1)})
+    overall = sum(failed for failed, _ in verbs.values()) / sum(runs for _, runs in verbs.values())
+    failed, runs = verbs.get(verb, (0, 0))
+    rate = max(_YIELD_MIN, (failed + overall * _POOLED_RUNS) / (runs + _POOLED_RUNS))
+    # On public operators, this alone found three of five bugs.
+    return 2 * rate if (fault, verb) == ("crash-after", "create") else rate
+
+
+def _groups(site: Site) -> tuple[Hashable, ...]:
+    """Return the groups that a site is in, from the widest to the narrowest."""
+    point = site.point
+    kind = kind_of(site.point)
+    target = site.name if point.resource else point.step
+    return point.fault, kind, (*kind, point.resource), (*kind, point.resource, target, point.span)
+
+
+def _behaviour(record: Record) -> Iterator[Hashable]:
+    for line in record.lines:
+        # The higher codes are those of injected errors.
+        if 0 < line.code < 429 and line.resource not in NOISE:
+            yield line.verb, line.resource, line.code
+    yield from (template_of(line.text) for line in record.output)
+
+
+def name_of(plan: Plan) -> str:
+    """Name a run by its seed and its faults, since points may be numbered anew."""
+    return " ".join(map(str, (plan.seed, *plan.faults)))
+
+
+class PlanQueue:
+    """The runs that have yet to be made: explored points by their yield, and then seeds in order.
+
+    ``turn`` ranks a run by what earlier searches did, and takes precedence.
+    """
+
+    def __init__(
+        self, plans: Sequence[Plan], fault_free: Record, turn: Callable[[str], int]
+    ) -> None:
+        self._yields = Yields()
+        self._yields.observe(fault_free)
+        explored = [plan for plan in plans if plan.replay.rpartition(" ")[0].endswith("-point")]
+        sites = sites_of(fault_free, [plan.faults[0] for plan in explored])
+        self._sites = dict(zip(explored, sites, strict=True))
+        self._turns = {plan: turn(name_of(plan)) for plan in plans}
+        self._waiting = sorted(plans, key=self._turns.__getitem__)
+        for plan, site in self._sites.items():
+            if self._turns[plan] > 0:
+                self._yields.take(site)
+
+    @property
+    def adapts(self) -> bool:
+        """True if the outcomes of runs can change the order."""
+        return bool(self._sites)
+
+    def pop(self) -> Plan:
+        """Remove and return the most promising run."""
+        plan = self._waiting[0]
+        if plan in self._sites:
+            explored = [candidate for candidate in self._waiting if candidate in self._sites]
+            plan = min(explored, key=self._cost)
+            self._yields.take(self._sites[plan])
+        self._waiting.remove(plan)
+        return plan
+
+    def observe(self, plan: Plan, record: Record, found: int) -> None:
+        """Learn from a run that gave ``found`` new findings."""
+        if plan in self._sites:
+            self._yields.observe(record, plan.faults[0], found)
+
+    def _cost(self, plan: Plan) -> tuple[int, float]:
+        return self._turns[plan], -self._yields.estimate(self._sites[plan])

@@ -1,0 +1,193 @@
+"""The steps of an operator's user, as they are given in options and in scenario files."""
+
+import os
+import re
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from attrs import field, frozen
+
+from kube_actors.api import Object, StatusError
+from kube_actors.api.patches import merge_patch
+from kube_actors.client import Client, objects_of, parse_condition
+from kube_actors.serialization import Document, InputError, parse_duration, read_documents, shown
+
+SCENARIO_FORMAT = 1
+_DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
+_WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
+_WAIT_MAX_S = 7 * 86400
+
+
+@frozen
+class Step:
+    """An action of the operator's user: apply or patch objects, delete one, wait or call ``done``.
+
+    ``deleted`` is (kind, name, namespace), and ``awaited`` is (KIND/NAME, condition, namespace).
+    After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
+    ``patched`` holds merge patches, each with its object's kind and name. In the name of an object
+    that is patched, deleted or awaited, ``*`` stands for a generated part.
+    """
+
+    text: str
+    applied: Sequence[Object] = ()
+    deleted: tuple[str, str, str | None] | None = None
+    done: Callable[[Client], Awaitable[object]] | None = None
+    unsatisfiable: bool = False
+    wait_s: float = 0.0
+    awaited: tuple[str, str, str | None] | None = None
+    patched: Sequence[Object] = field(default=(), kw_only=True)
+    subresource: str = field(default="", kw_only=True)
+
+
+def parse_steps(values: Iterable[Any]) -> list[Step]:
+    """Convert each value to a step, and the path of a scenario file to all of its steps."""
+    steps = []
+    for value in values:
+        document = _scenario_document(value)
+        steps += _read_scenario(document) if document else [_parse_step(value)]
+    return steps
+
+
+def parse_entry(entry: Any) -> Step:
+    """Convert an item of a scenario file's ``steps``. Raises ValueError or StatusError."""
+    if isinstance(entry, str) and entry.split()[:1] in (["delete"], ["wait"]) and " " in entry:
+        step = _parse_step(" ".join(entry.split()))
+        if step.awaited:
+            parse_condition(step.awaited[1])
+        return step
+    keys = set(entry) if isinstance(entry, dict) else set()
+    if keys not in ({"apply"}, {"patch"}, {"patch", "subresource"}):
+        raise ValueError(
+            "expected `apply: OBJECTS`, `patch: OBJECT`, `delete KIND/NAME` or `wait …`, "
+            f"not {shown(entry)}"
+        )
+    given = entry.get("apply", entry.get("patch"))
+    objects = given if isinstance(given, list) else [given]
+    if not objects or not all(isinstance(obj, dict) for obj in objects):
+        raise ValueError(f"expected objects with apiVersion, kind and metadata, not {shown(given)}")
+    step = apply_step(objects)
+    if "apply" in keys:
+        return step
+    if not all((obj.get("metadata") or {}).get("name") for obj in step.applied):
+        raise ValueError("a patch needs metadata.name")
+    text = "patch" + step.text.removeprefix("apply")
+    return Step(text, patched=step.applied, subresource=str(entry.get("subresource") or ""))
+
+
+def _scenario_document(value: Any) -> Document | None:
+    """Read a scenario file. Returns None for anything else, such as a manifest."""
+    if not (isinstance(value, str | Path) and os.path.isfile(value)):
+        return None
+    documents = []
+    with suppress(InputError):  # The reader of manifests reports it.
+        documents = [each for each in read_documents(Path(value)) if each.value is not None]
+    first = documents[0].value if documents else None
+    if not isinstance(first, dict) or "kind" in first or not first.keys() & {"format", "steps"}:
+        return None
+    if documents[1:]:
+        raise documents[1].error("a scenario file has one document: move this into `steps`")
+    return documents[0]
+
+
+def _read_scenario(document: Document) -> list[Step]:
+    fields = document.value
+    if fields.get("format", SCENARIO_FORMAT) != SCENARIO_FORMAT:
+        problem = f"this version reads format {SCENARIO_FORMAT}, not {shown(fields['format'])}"
+        raise document.error(problem, "format")
+    for key in fields.keys() - {"format", "steps"}:
+        raise document.error(f"expected `format` or `steps`, not {shown(key)}", key)
+    if not (isinstance(fields.get("steps"), list) and fields["steps"]):
+        raise document.error("steps: expected a list with at least one step", "steps")
+    steps = []
+    for index, entry in enumerate(fields["steps"]):
+        try:
+            steps.append(parse_entry(entry))
+        except (ValueError, StatusError) as error:
+            raise document.error(str(error), "steps", index) from None
+    return steps
+
+
+def _parse_step(value: Any) -> Step:
+    """Convert a function or a ``delete`` or ``wait`` command to a step; apply anything else."""
+    if isinstance(value, Step):
+        return value
+    if callable(value):
+        return Step(getattr(value, "__name__", "a function"), done=value)
+    if isinstance(value, str) and value.startswith("delete "):
+        if not (match := _DELETE.fullmatch(value)):
+            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {value!r}")
+        return Step(value, deleted=(match[1], match[2], match[3]))
+    if isinstance(value, str) and value.partition(" ")[0] == "wait" and not Path(value).exists():
+        return _wait_step(" ".join(value.split()))
+    return apply_step(value)
+
+
+def _wait_step(text: str) -> Step:
+    """Parse ``wait KIND/NAME CONDITION`` or ``wait DURATION``; a bare number is in seconds."""
+    if match := _WAIT_FOR.fullmatch(text):
+        return Step(text, awaited=(match[1], match[2], match[3]))
+    duration = text.removeprefix("wait ")
+    with suppress(ValueError):
+        wait_s = float(duration) if duration[-1].isdigit() else parse_duration(duration)
+        if 0 < wait_s <= _WAIT_MAX_S:
+            return Step(text, wait_s=wait_s)
+    raise ValueError(
+        "say 'wait DURATION', such as 90s or 2h and at most 168h, "
+        f"or 'wait KIND/NAME CONDITION [-n NAMESPACE]', not {text!r}"
+    )
+
+
+def apply_step(value: Any) -> Step:
+    """Return the step that applies a manifest."""
+    objects = objects_of(value)
+    names = (
+        f"{obj['kind'].lower()}/{(obj.get('metadata') or {}).get('name', '')}" for obj in objects
+    )
+    return Step(f"apply {', '.join(names)}", objects)
+
+
+def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
+    """Return steps that create the final version of each object, and nothing that is deleted later.
+
+    Returns None if the steps do only that already, or if their effect is not known: one calls a
+    function, or patches or deletes an object that none has applied.
+    """
+    final: dict[tuple[object, ...], tuple[int, Object]] = {}
+    for index, step in enumerate(steps):
+        for obj in step.applied:
+            identity = _identity(obj)
+            created_in = final[identity][0] if identity in final else index
+            final[identity] = created_in, obj
+        for patch in step.patched:
+            if step.subresource or _identity(patch) not in final:
+                return None
+            created_in, obj = final[_identity(patch)]
+            final[_identity(patch)] = created_in, merge_patch(obj, patch)
+        if step.deleted:
+            matches = [key for key, (_, obj) in final.items() if _is_named(obj, *step.deleted)]
+            if len(matches) != 1:
+                return None
+            del final[matches[0]]
+        elif not (step.applied or step.patched):
+            return None
+    direct = []
+    for index, step in enumerate(steps):
+        if objects := [obj for created_in, obj in final.values() if created_in == index]:
+            direct.append(Step(step.text, objects))
+    unchanged = [step.applied for step in direct] == [list(step.applied) for step in steps]
+    return None if unchanged else direct
+
+
+def _identity(obj: Object) -> tuple[object, ...]:
+    metadata = obj.get("metadata") or {}
+    return obj["kind"], metadata.get("namespace"), metadata.get("name") or id(obj)
+
+
+def _is_named(obj: Object, kind: str, name: str, namespace: str | None) -> bool:
+    """``kind`` is a singular or plural, perhaps with a group; a short name is not recognized."""
+    own_kind, own_namespace, own_name = _identity(obj)
+    stem = str(own_kind).lower().removesuffix("y")
+    same_kind = re.fullmatch(rf"{re.escape(stem)}(y|e?s|ies)?(\..*)?", kind.lower())
+    return bool(same_kind) and own_name == name and namespace in (None, own_namespace or namespace)

@@ -1,0 +1,333 @@
+"""The record of one run of an operator test, with the values of Secrets redacted."""
+
+import hashlib
+import re
+from base64 import b64decode
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+import orjson
+from attrs import Factory, define, field, frozen
+
+from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, current_word
+from kube_actors.api import Object
+from kube_actors.faults import WRITES, Traced
+from kube_actors.invariants import Violation
+
+INVARIANTS: Mapping[str, str] = {
+    "expect": "what is expected comes true once the faults have stopped",
+    "always": "what must always hold does so after every change",
+    "final-state": "the final state is the same as without faults",
+    "race": "without faults, every schedule leads to the same final state",
+    "path-independence": "reaching a spec through changes ends as creating it directly does",
+    "no-loss": "the operator deletes no surviving object more often than without faults",
+    "quiescence": "the operator stops writing when nothing changes",
+    "idempotent": "a restarted operator changes nothing",
+    "finalizers": "deleted objects disappear",
+    "no-leak": "the objects created for an owner are deleted with it",
+    "no-secret-logged": "no value of a Secret is in the operator's output",
+    "alive": "the operator starts and does not crash-loop",
+    "progress": "without faults the operator acts on the scenario, and no write is forbidden",
+    "goal": "without faults the operator finishes its work, or else a pass means little",
+    "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
+}
+WARNINGS = ("idempotent", "no-leak", "goal")
+"""The invariants that an operator may violate on purpose, if it does so without any fault."""
+SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
+"""The invariants whose violation no longer wait can undo."""
+NOISE = ("events", "leases")
+"""Resources that are written though nothing happens."""
+VOLUME_FILES, STAND_IN = "volume-files", "stand-in"
+OUTSIDE_API = (VOLUME_FILES, STAND_IN)
+"""The resources under which a run's state holds the operator's files and stand-ins' variables."""
+
+_TIME = (
+    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+|,\d{3}\b)?(Z|[+-]\d\d:?\d\d)?"
+    r"( [+-]\d{4} \w+ m=\+[\d.]+)?"  # Go adds its monotonic clock.
+    r"|\b[A-Z][a-z]{2}(, \d\d \w{3} \d{4}| \w{3} [ \d]\d) \d\d:\d\d:\d\d"  # HTTP and ctime
+    r"|\b\d{4}/\d\d/\d\d \d\d:\d\d:\d\d"
+    r"|\b20\d{6}[-tT]?\d{6}Z?\b|\b1[7-9]\d{8}((\d{3}){1,3}|\.\d+)?\b"
+)
+_TIMES = re.compile(_TIME.encode())
+_VOLATILE = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|kube-api-access-\w{5}|" + _TIME)
+
+
+class Key(NamedTuple):
+    """The identity of an API object; ``group`` and ``namespace`` may be empty."""
+
+    group: str
+    resource: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.resource} {'/'.join(filter(None, (self.namespace, self.name)))}"
+
+
+State = Mapping[Key, Object]
+
+
+def key_of(line: Traced) -> Key:
+    """Name the object that a request or an event is about."""
+    resource = line.resource.partition("/")[0]
+    return Key(line.group, resource, "" if resource == "namespaces" else line.namespace, line.name)
+
+
+def is_custom(key: Key) -> bool:
+    """Check whether an object is of a kind that is not built into Kubernetes."""
+    return "." in key.group and not key.group.endswith(".k8s.io")
+
+
+def mask_volatile(text: str, given: Collection[str] = ()) -> str:
+    """Replace the times and uids in a string with ``*``, unless the user has ``given`` them."""
+    return _VOLATILE.sub(lambda match: match[0] if match[0] in given else "*", text)
+
+
+def find_volatile(text: str) -> set[str]:
+    """Return the times and uids in a string."""
+    return {match[0] for match in _VOLATILE.finditer(text)}
+
+
+def has_time(text: str, given: Collection[str]) -> bool:
+    """Check whether a string contains a time that the user has not ``given``."""
+    return any(match[0] not in given for match in re.finditer(_TIME, text))
+
+
+def redact_secret(
+    secret: Object, given: Collection[str] = (), revisions: Collection[str] = ()
+) -> Object:
+    """Return a Secret with hashes for its values.
+
+    Times are masked first, since a hash could not be masked later. A UUID in the data stays, as it
+    may be a password, and so does a time that the user has ``given``. An annotation that is one
+    of the run's ``revisions`` is not hashed.
+    """
+
+    def digest(value: bytes) -> str:
+        return f"#{hashlib.sha256(value).hexdigest()[:8]}"
+
+    def masked(time: re.Match[bytes]) -> bytes:
+        return time[0] if time[0].decode() in given else b"*"
+
+    # kubectl and kopf keep a copy of the whole object in an annotation.
+    annotations = secret["metadata"].get("annotations") or {}
+    hashed = {
+        name: digest(mask_volatile(text, given).encode()) for name, text in annotations.items()
+    }
+    # A hash could not be recognized as a revision.
+    hashed |= {name: text for name, text in annotations.items() if text in revisions}
+    data = secret.get("data") or {}
+    return {
+        **secret,
+        "data": {name: digest(_TIMES.sub(masked, b64decode(text))) for name, text in data.items()},
+        "metadata": secret["metadata"] | {"annotations": hashed},
+    }
+
+
+def is_write(line: Traced) -> bool:
+    """Return True for a write request that got a response, except on Events and Leases."""
+    return line.verb in WRITES and bool(line.code) and line.resource not in NOISE
+
+
+def is_successful_write(event: object) -> bool:
+    """Return True for a request that ``is_write``, and that the server accepted."""
+    return isinstance(event, Traced) and is_write(event) and event.code < 300
+
+
+@frozen
+class Change:
+    """One change to a stored object; ``before`` is None on creation and ``after`` on deletion."""
+
+    revision: int
+    key: Key
+    before: Object | None
+    after: Object | None
+
+
+@frozen
+class Remark:
+    """An event of a run that is not an API request, such as a restart of the operator.
+
+    ``who`` is ``user``, ``operator`` or ``fault``; or ``note`` for a difference from a real
+    cluster.
+    """
+
+    who: str
+    text: str
+
+
+class Moment(NamedTuple):
+    """One timestamped entry of a run's record: a request or watch event, a change or a remark.
+
+    ``step`` is the scenario's current step: 0 while the operator starts, and n + 1 once all n steps
+    are done.
+    """
+
+    at_s: float
+    step: int
+    what: Traced | Change | Remark
+
+
+class LogLine(NamedTuple):
+    """A line of the operator's output; ``position`` is how many ``Record.moments`` precede it."""
+
+    at_s: float
+    position: int
+    text: str
+
+
+@frozen
+class Timing:
+    """How long a run waits for the operator, in seconds on the operator's clock.
+
+    Attributes:
+        settle_s: The time in which the operator must converge.
+        linger_s: The time in which a late write or a retry is expected.
+        learned: Whether the fields below were measured. If not, the run waits ``linger_s`` after
+            each step.
+        steps_s: The least time to wait after each step; index 0 is the operator's start.
+        polls_s: The poll period of each resource that the operator reads but does not watch.
+        lease_s: The duration of its leader's lease.
+        backoff_s: Its longest pause before a retry.
+        final_wait_s: An extra wait after the last step.
+    """
+
+    settle_s: float
+    linger_s: float
+    learned: bool = False
+    steps_s: tuple[float, ...] = ()
+    polls_s: Mapping[str, float] = Factory(dict)
+    lease_s: float = 0.0
+    backoff_s: float = 0.0
+    final_wait_s: float = 0.0
+
+
+def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violation]:
+    named = {current_word(INVARIANTS, name): violation for name, violation in violations.items()}
+    return {
+        name: Violation(name, violation) if isinstance(violation, str) else violation
+        for name, violation in named.items()
+    }
+
+
+@accepts_old_fields
+@define
+class Record:
+    """Everything that was observed in one run of an operator test.
+
+    Attributes:
+        moments: The requests, watch events, store changes and remarks, in order.
+        end: The objects after the last step and fault.
+        violations: The first violation of each invariant, by its name.
+        happened: The indexes of the planned faults that were actually injected.
+        output: The operator's ``log``, split into timestamped lines.
+        lease_s: The duration of the operator's leader election Lease.
+        leaks: The resources of which the operator left objects behind.
+        revisions: The object that each resourceVersion was issued for.
+        refusals: The time and the target of each connection that the operator failed to make.
+        supplied: The objects that the setup and the steps applied.
+        has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
+        hot_loop: Whether the run was ended because the operator repeated a request without pause.
+    """
+
+    seed: int
+    moments: list[Moment] = Factory(list)
+    end: State = Factory(dict)
+    violations: dict[str, Violation] = field(factory=dict, converter=_violations)
+    happened: set[int] = Factory(set)
+    log: str = ""
+    lasted_s: float = 0.0
+    timing: Timing | None = field(default=None, kw_only=True)
+    output: list[LogLine] = field(factory=list, kw_only=True)
+    lease_s: float = field(default=0.0, kw_only=True)
+    leaks: frozenset[str] = field(default=frozenset(), kw_only=True)
+    revisions: dict[str, Key] = field(factory=dict, kw_only=True, repr=False)
+    refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
+    supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
+    hot_loop: bool = field(default=False, kw_only=True)
+    has_coarse_jumps: bool = field(default=False, kw_only=True)
+
+    breaches = OldAttribute()
+    struck = OldAttribute()
+
+    def violate(self, invariant: str, text: str) -> None:
+        """Record the first violation of ``invariant``, at the time of the last moment."""
+        at_s, step = self.moments[-1][:2] if self.moments else (0.0, 0)
+        violation = Violation(invariant, text, at_s, step, faults=tuple(self.injected))
+        self.violations.setdefault(invariant, violation)
+
+    @property
+    def lines(self) -> list[Traced]:
+        """The operator's API requests and watch events, and the faults that hit them."""
+        return [moment.what for moment in self.moments if isinstance(moment.what, Traced)]
+
+    @property
+    def changes(self) -> list[Change]:
+        """What changed in the store, whoever did it."""
+        return [moment.what for moment in self.moments if isinstance(moment.what, Change)]
+
+    @property
+    def remarks(self) -> list[Remark]:
+        """The events that are neither requests nor changes."""
+        return [moment.what for moment in self.moments if isinstance(moment.what, Remark)]
+
+    @property
+    def objects(self) -> State:
+        """The objects at the end, and the last version of all others that changed."""
+        return {change.key: change.after or change.before or {} for change in self.changes} | dict(
+            self.end
+        )
+
+    @property
+    def injected(self) -> list[str]:
+        """The faults that happened, each with what it hit."""
+        return [remark.text for remark in self.remarks if remark.who == "fault"]
+
+    @property
+    def wrote(self) -> bool:
+        """True if a write of the operator succeeded, or a step made it write outside the API."""
+        if any(map(is_successful_write, self.lines)):
+            return True
+        return any(
+            isinstance(event, Change) and event.key.resource in OUTSIDE_API and event.before is None
+            for _, step, event in self.moments
+            if step > 0
+        )
+
+    @property
+    def exited(self) -> bool:
+        """Whether the operator ever ended without being killed."""
+        return any(each.who == "operator" and each.text.startswith("ends") for each in self.remarks)
+
+    @property
+    def digest(self) -> str:
+        """A hash of all recorded entries; on virtual time, the same seed gives the same hash."""
+        return hashlib.sha256(orjson.dumps(list(map(repr, self.moments)))).hexdigest()
+
+
+def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> Iterator[Moment]:
+    """Yield the changes that the operator made and for which ``matters`` is true."""
+    writes = [
+        moment.what
+        for moment in moments
+        if isinstance(moment.what, Traced) and is_write(moment.what)
+    ]
+    versions = {line.version for line in writes}
+    deleted = {key_of(line) for line in writes if line.verb == "delete"}
+    for moment in moments:
+        change = moment.what
+        if not isinstance(change, Change):
+            continue
+        if (change.revision in versions or change.key in deleted) and matters(change):
+            yield moment
+
+
+def written(record: Record) -> set[str]:
+    """Return the resources that the operator wrote. Only these are compared."""
+    outside = {change.key.resource for change in record.changes}.intersection(OUTSIDE_API)
+    return outside | {key_of(line).resource for line in record.lines if is_write(line)}
+
+
+def failures(record: Record) -> set[str]:
+    """Return the violated invariants that are more than warnings."""
+    return record.violations.keys() - set(WARNINGS)

@@ -1,0 +1,30 @@
+"""The last stage: the verdict as text, as a page, as JUnit XML and as pytest tests.
+
+All of them show the same findings, and none decides anything.
+"""
+
+from kube_actors.operators.report.files import junit_xml, operator_name, write_report
+from kube_actors.operators.report.regression import regression_tests
+from kube_actors.operators.report.startup import describe_start_failure
+from kube_actors.operators.report.timeline import changed_fields
+from kube_actors.operators.report.verdict import (
+    Diagnosis,
+    OperatorBroken,
+    RunResult,
+    Verdict,
+    abbreviate,
+)
+
+__all__ = [
+    "Diagnosis",
+    "OperatorBroken",
+    "RunResult",
+    "Verdict",
+    "abbreviate",
+    "changed_fields",
+    "describe_start_failure",
+    "junit_xml",
+    "operator_name",
+    "regression_tests",
+    "write_report",
+]

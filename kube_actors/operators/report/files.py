@@ -1,0 +1,275 @@
+"""The files of a verdict: an HTML summary without scripts, each run's timeline, and JUnit XML."""
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
+from pathlib import Path
+
+import orjson
+from attrs import evolve
+
+from kube_actors.admin_api import REQUESTS
+from kube_actors.campaign.report import (
+    Block,
+    Code,
+    Columns,
+    Event,
+    Events,
+    Links,
+    Report,
+    Section,
+    Table,
+    Text,
+    html,
+    junit,
+    perfetto,
+)
+from kube_actors.faults import Traced
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import (
+    COUNT,
+    INVARIANTS,
+    Difference,
+    LogLine,
+    Remark,
+    is_write,
+    readable,
+)
+from kube_actors.operators.report.regression import regression_tests
+from kube_actors.operators.report.timeline import Entry, changed_fields, entries_of, recording_of
+from kube_actors.operators.report.verdict import Diagnosis, Verdict
+from kube_actors.serialization import (
+    ANY_FILE,
+    EMPTY_FILE,
+    FileKind,
+    check_output,
+    expand_home,
+    output_kinds,
+    write_attachment,
+)
+
+_DIFFERENCES_MAX = 30
+_LAUNCHERS = ("env", "exec", "go", "run")
+_BEFORE, _AFTER = 3, 12
+"""The rows that are unfolded around a fault, the divergence and the last exception."""
+
+
+def write_report(
+    verdict: Verdict, directory: str | Path, title: str = "operator", *, is_complete: bool = True
+) -> Path:
+    """Write ``report.html`` and return its path. Raises OSError.
+
+    Beside it go ``junit.xml`` and, for each finding, warning and the fault-free run, the requests
+    as JSON lines, the log, the simulator's timeline page and a Perfetto trace. Without
+    ``is_complete``, the report says that the search was stopped, and is not green.
+    """
+    directory = expand_home(directory)
+    kinds = {"finding": verdict.findings, "warning": verdict.warnings, "accepted": verdict.accepted}
+    diagnoses = {
+        f"{kind}-{number}": diagnosis
+        for kind, found in kinds.items()
+        for number, diagnosis in enumerate(found, 1)
+    }
+    for name, diagnosis in {
+        "faultless": Diagnosis("", (), verdict.fault_free),
+        **diagnoses,
+    }.items():
+        lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in diagnosis.record.lines)
+        recording = recording_of(diagnosis.record, diagnosis.divergence)
+        page = html.render(recording, title=f"{title}: {name}", command=diagnosis.replay)
+        trace = directory / f"{name}.perfetto.json"
+        write_attachment(directory / f"{name}.log", diagnosis.record.log, _log_kind(trace))
+        write_attachment(trace, perfetto.render(recording), output_kinds.PERFETTO)
+        write_attachment(directory / f"{name}.html", page, output_kinds.PAGE)
+        write_attachment(directory / f"{name}.jsonl", b"".join(lines), output_kinds.REQUESTS)
+    links = [Text(name.replace("-", " "), href=f"#{name}") for name in diagnoses]
+    blocks: list[Block] = [
+        Links(links) if len(links) > 1 else "",
+        *(_section(name, finding, verdict) for name, finding in diagnoses.items()),
+        Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
+    ]
+    evidence = verdict.evidence if verdict.test else None
+    report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
+    return report.write(directory, _cases(verdict), is_complete=is_complete)
+
+
+def _log_kind(trace: Path) -> FileKind:
+    """Return what a log may replace. It has no format, so it is ours if its run's trace is."""
+    try:
+        check_output(trace, output_kinds.PERFETTO)
+    except FileExistsError:
+        return EMPTY_FILE
+    return ANY_FILE if trace.exists() else EMPTY_FILE
+
+
+def operator_name(test: OperatorTest) -> str:
+    """Name the operator after its workload, or else after its module, script or program."""
+    objects = test.deployment.objects if test.deployment else ()
+    for obj in objects:
+        if obj["kind"] in ("Deployment", "StatefulSet") and obj["spec"].get("replicas") == 0:
+            return str(obj["metadata"]["name"])
+    source, *_ = test.operator.arguments.values()
+    if callable(source):
+        return getattr(source, "__name__", "operator")
+    command = source if isinstance(source, list | tuple) else str(source).split()
+    words = [
+        str(word).strip("'\"") for word in (*command, *test.operator.arguments.get("args", ()))
+    ]
+    scripts = [word for word in words if word.endswith((".py", ".js", ".jar", ".sh"))]
+    modules = [word for option, word in pairwise(words) if option == "-m"]
+    programs = [word for word in words if "=" not in word and word not in _LAUNCHERS]
+    candidates = [*scripts, *modules[-1:], *programs, "operator"]
+    return Path(candidates[0]).absolute().name
+
+
+def junit_xml(verdict: Verdict, title: str = "operator") -> str:
+    """Return JUnit XML with one test case for the fault-free runs and one for each other run."""
+    return junit.render(title, _cases(verdict))
+
+
+def _cases(verdict: Verdict) -> list[junit.Case]:
+    findings = verdict.findings
+    cases = []
+    warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
+    if fault_free_findings := [finding for finding in findings if not finding.run]:
+        cases += [
+            _failed_case(f"without faults: {finding.invariant} {finding.scenario}".strip(), finding)
+            for finding in fault_free_findings
+        ]
+    else:
+        cases.append(junit.Case("without faults", details=[*warnings, *verdict.coverage]))
+    for number, run in enumerate(verdict.results, 1):
+        name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
+        if run.finding is not None:
+            cases.append(_failed_case(name, findings[run.finding]))
+        else:
+            cases.append(
+                junit.Case(name, skipped=None if run.injected else "no fault was injected")
+            )
+    return cases
+
+
+def _failed_case(name: str, finding: Diagnosis) -> junit.Case:
+    lines = finding.lines()
+    return junit.Case(name, failure=lines[0], details=lines)
+
+
+def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
+    kind, _, number = name.partition("-")
+    same_symptom = verdict.same_symptom(finding) if kind == "finding" else []
+    test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
+    other_triggers = [
+        Section(run.description, [run.symptom, Code(run.replay, copy=True)], folded=True)
+        for run in finding.also
+    ]
+    error = finding.error
+    summary: list[Block] = [
+        Text(f"{finding.invariant}: it must hold that {INVARIANTS[finding.invariant]}.", "faint"),
+        f"Scenario {finding.scenario}: {finding.steps}" if finding.scenario else "",
+        *(Text(fault, "fault") for fault in finding.circumstances),
+        Text(error.text, "failed") if error else "",
+        Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
+        *(
+            Text(f"Same symptom, other cause: finding {other}", href=f"#finding-{other}")
+            for other in same_symptom
+        ),
+        Code(finding.replay, "Replay", copy=True),
+        Code("\n".join(finding.ids), "Id, for --accepted", copy=True),
+        Code(test or "", "pytest test", copy=True),
+        Section(f"Same cause: {finding.cause.situation}", other_triggers) if other_triggers else "",
+    ]
+    at_s = next(
+        (moment.at_s for moment in finding.record.moments if moment.what == finding.divergence),
+        None,
+    )
+    view = "" if at_s is None else f"#from={max(at_s - 1, 0):g}&to={at_s + 1:g}"
+    files = [
+        Text("Interactive timeline", href=f"{name}.html{view}"),
+        Text("Whole log", href=f"{name}.log"),
+    ]
+    label = f"{number}." if kind == "finding" else f"{kind.title()}:"
+    heading = f"{label} {finding.text}"
+    columns = Columns(summary, [_events(name, finding, verdict), Links(files)])
+    return Section(heading, [columns], anchor=name, folded=kind == "accepted", tone=kind)
+
+
+def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]]:
+    for key, fields in groupby(differences[:_DIFFERENCES_MAX], lambda field: field.key):
+        yield [str(key)]
+        for field in fields:
+            values = {"expected": field.expected, "actual": field.actual}
+            cells = (
+                Text("absent" if value is None else str(value), tone)
+                for tone, value in values.items()
+            )
+            yield ["number of objects" if field.path == COUNT else field.path, *cells]
+
+
+def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
+    """List the run with everything folded that is far from a fault, divergence or exception."""
+    entries = entries_of(finding.record)
+    output = finding.record.output
+    error = finding.error
+    error_lines = {id(line) for line in output[error.first : error.last + 1]} if error else set()
+    faults = [
+        index
+        for index, entry in enumerate(entries)
+        if isinstance(entry.what, Remark) and entry.what.who == "fault"
+    ]
+    diverged = [index for index, entry in enumerate(entries) if entry.what == finding.divergence]
+    marks = dict.fromkeys(diverged, "the first change that the fault-free run did not make")
+    if faults and not diverged:
+        reference = finding.reference or verdict.fault_free
+        missing = verdict.mask.divergence(reference, finding.record, finding.differences)
+        marks[faults[0]] = "the run diverges here"
+        if missing:
+            marks[faults[0]] += f": it lacks a change of {missing.key}"
+    anchors = [*faults, *diverged] or [_last_relevant(entries, finding)]
+    unfolded = {index for anchor in anchors for index in range(anchor - _BEFORE, anchor + _AFTER)}
+    error_bounds = {id(output[index]) for index in (error.first, error.last)} if error else set()
+    unfolded.update(index for index, entry in enumerate(entries) if id(entry.what) in error_bounds)
+    rows = [
+        evolve(
+            _row(entry, id(entry.what) in error_lines),
+            mark=marks.get(index, ""),
+            folded=index not in unfolded,
+        )
+        for index, entry in enumerate(entries)
+    ]
+    return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
+
+
+def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
+    """Return where a run without faults opens: at a logged secret, or at the user's last change."""
+    for number, (_, _, event, _) in reversed(list(enumerate(entries))):
+        if (
+            isinstance(event, LogLine)
+            and finding.invariant == "no-secret-logged"
+            and "‹" in event.text
+        ):
+            return number
+        if isinstance(event, Remark) and finding.differences and finding.steps.endswith(event.text):
+            return number
+    return len(entries) - _AFTER
+
+
+def _row(entry: Entry, is_error: bool) -> Event:
+    event, at_s = entry.what, entry.at_s
+    times = f" (×{entry.times})" if entry.times > 1 else ""
+    if isinstance(event, LogLine):
+        return Event(at_s, readable(event.text) + times, "log failed" if is_error else "log")
+    if isinstance(event, Remark):
+        step = f"step {entry.step}: " if event.who == "user" else ""
+        return Event(at_s, step + event.text, event.who)
+    if isinstance(event, Traced):
+        if event.code >= 400:
+            tone = "failed"
+        elif event.newest:
+            tone = "stale"
+        else:
+            tone = "" if is_write(event) else "faint"
+        prefix = "sees " if event.event else ""
+        return Event(at_s, f"{prefix}{event}{times}", tone)
+    if event.after is None:
+        return Event(at_s, f"@{event.revision} {event.key} is deleted", "store")
+    text = f"@{event.revision} {event.key}{'' if event.before else ' is created'}"
+    return Event(at_s, text, "store", list(changed_fields(event)))

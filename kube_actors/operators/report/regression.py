@@ -1,0 +1,84 @@
+"""The source code of pytest tests that fail for as long as a finding is not fixed. Pure."""
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import PurePath
+from typing import Any
+
+from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import WARNINGS
+from kube_actors.operators.report.verdict import Diagnosis
+
+
+def regression_tests(
+    test: OperatorTest, findings: Sequence[Diagnosis], strict: bool = False
+) -> str:
+    """Return a module with one test for each finding, to be run in the same directory.
+
+    Returns "" if an argument of the test cannot be written down: a function, or an inline Secret.
+    """
+    try:
+        operator = _call(type(test.operator).__name__, test.operator.arguments)
+        scenario = [f"{name}={_literal(value)}" for name, value in test.arguments.items()]
+    except TypeError:
+        return ""
+    if re.search(r"kind\W+Secret\b", " ".join(scenario)):
+        return ""
+    imported = type(test.operator).__name__
+    if test.deployment:
+        imported += ", read_deployment"
+    parts = [f"from kube_actors.operators import {imported}\n"]
+    names = set()
+    for number, finding in enumerate(findings, 1):
+        if finding.faults:
+            point = finding.faults[0]
+            title = f"test survives {point.fault} {point.verb} {point.resource}"
+        else:
+            title = f"test {finding.invariant}"
+        name = "_".join(re.findall(r"\w+", title))
+        if name in names:
+            name += f"_{number}"
+        names.add(name)
+        arguments = [operator, *scenario, *_search_arguments(finding, strict)]
+        body = "".join(f"        {argument},\n" for argument in arguments)
+        parts.append(f"def {name}(kube_actors_test):\n    kube_actors_test(\n{body}    )\n")
+    return "\n\n".join(parts) if findings else ""
+
+
+def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
+    """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
+    seed = finding.record.seed
+    if finding.scenario:
+        points = finding.replay.partition("--inject ")[2].split()[:1]
+        faults = f"inject={_literal(points)}" if points else "with_faults=False"
+        arguments = [f"scenarios={_literal(finding.scenario)}", faults]
+    elif injected := finding.faults or finding.revealed_by:
+        arguments = [f"inject={_literal(list(map(str, injected)))}", f"seeds=[{seed}]"]
+    else:
+        arguments = [f"seeds=[{seed}]" if finding.run else "seeds=0"]
+    warning = not finding.faults and finding.invariant in WARNINGS
+    return [*arguments, "strict=True"] if strict or warning else arguments
+
+
+def _call(name: str, arguments: Mapping[str, Any]) -> str:
+    (_, positional), *named = arguments.items()
+    keywords = (f"{key}={_literal(value)}" for key, value in named if value)
+    return f"{name}({', '.join((_literal(positional), *keywords))})"
+
+
+def _literal(value: Any) -> str:
+    """Return Python source that recreates a value. Raises TypeError if there is none."""
+    if isinstance(value, str | PurePath):
+        return json.dumps(str(value), ensure_ascii=not str(value).isprintable())
+    if isinstance(value, Deployment):
+        return _call("read_deployment", value.origin)
+    if isinstance(value, list | tuple):
+        return f"[{', '.join(map(_literal, value))}]"
+    if isinstance(value, Mapping):
+        items = (f"{_literal(key)}: {_literal(item)}" for key, item in value.items())
+        return "{" + ", ".join(items) + "}"
+    if isinstance(value, int | float | bytes | None):
+        return repr(value)
+    raise TypeError(f"{value!r} has no literal")

@@ -1,0 +1,16 @@
+"""The second stage: drives a fresh cluster, the operator and its faults, and records what happens.
+
+It knows nothing of how runs are compared. The search hands it ``Oracles``, which it asks when it
+may stop waiting.
+"""
+
+from typing import TYPE_CHECKING
+
+from kube_actors._base.compat_hooks import old_names
+from kube_actors.operators.run.operator_run import OperatorRun, Variant
+from kube_actors.operators.run.waiting import START_S
+
+__all__ = ["OperatorRun", "START_S", "Variant"]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -1,0 +1,438 @@
+"""One run: a fresh cluster, the operator, the scenario with its faults, and then the oracles."""
+
+import logging
+import math
+import shutil
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from functools import lru_cache, partial
+from pathlib import Path
+from tempfile import TemporaryDirectory, mkdtemp
+from typing import NamedTuple, Protocol
+
+import anyio
+from attrs import evolve
+
+from kube_actors.campaign import describe_exception
+from kube_actors.campaign.runner import ClusterRun
+from kube_actors.cluster import Cluster, Timings
+from kube_actors.faults import ApiFault, FaultRule
+from kube_actors.node.runtimes import SimulatedRuntime
+from kube_actors.operators.deployment import Pod
+from kube_actors.operators.plan import (
+    InjectionPoint,
+    InvalidTest,
+    NeedsProcess,
+    OperatorTest,
+    Step,
+    failure,
+    initial_timing,
+    unknown_name,
+)
+from kube_actors.operators.record import (
+    VOLUME_FILES,
+    Change,
+    Key,
+    Record,
+    State,
+    Timing,
+    is_write,
+    key_of,
+    split_log,
+)
+from kube_actors.operators.run.injector import Injector
+from kube_actors.operators.run.observer import Observer, TimedOutput, redact
+from kube_actors.operators.run.supervisor import Supervisor
+from kube_actors.operators.run.user import User
+from kube_actors.operators.run.waiting import START_S, Waiter
+from kube_actors.operators.runners import Servers, Stage, runs_directory
+from kube_actors.operators.stand_ins import Script, StandIns
+from kube_actors.simulation import determinism
+
+_SINGLE_MASTER = Timings(store_tick_s=0.5)
+"""A single member needs no heartbeats, and its ticks would be most of the cost of waiting."""
+_SINGLE_MASTER_VIRTUAL = evolve(
+    _SINGLE_MASTER, lease_duration_s=30.0, renew_deadline_s=20.0, retry_period_s=10.0
+)
+"""Nothing competes for its Leases either, so it reacquires them at once after a restart."""
+_DELAYS: tuple[ApiFault, ...] = ("delay", "hold-event")
+_LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
+"""The longest delay of a request and of a watch event, as shares of the quiet period."""
+
+
+class Oracles(Protocol):
+    """What a run asks, to know when it may stop waiting. A description is "" if all is well."""
+
+    @property
+    def fault_free(self) -> Record | None:
+        """The run whose final state this one must reach, if there is one."""
+
+    def matters(self, change: Change) -> bool:
+        """Check whether a change alters anything that is compared."""
+
+    def may_remain(self, key: Key, state: State) -> bool:
+        """Check whether an object may outlive the user's objects."""
+
+    def difference(self, record: Record) -> str:
+        """Describe how the end of a run differs from that of ``fault_free``."""
+
+    def expecting(self, record: Record) -> "Oracles":
+        """Return the oracles for which ``record`` is the fault-free run."""
+
+    def loss(self, record: Record, test: OperatorTest) -> str:
+        """Describe an object that the operator deleted more often than without faults."""
+
+    def lack_of_progress(self, record: Record, changed: Collection[str]) -> str:
+        """Describe why the operator cannot work on the resources that the steps ``changed``."""
+
+
+class Variant(NamedTuple):
+    """The settings of a run that shares only the cluster's boot with the fault-free run."""
+
+    steps: Sequence[Step] | None
+    oracles: Oracles
+    timing: Timing
+
+
+def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
+    """Return rules whose short delays reorder concurrent requests and events."""
+    requests, events = _LATENCIES[schedule % len(_LATENCIES)]
+    return [
+        FaultRule(kind, delay_s=quiet_s / 1000, jitter_s=quiet_s * share, seed=schedule)
+        for kind, share in zip(_DELAYS, (requests, events), strict=True)
+        if share and schedule
+    ]
+
+
+class OperatorRun(ClusterRun[Record]):
+    """The state of one run; ``run_once`` describes the arguments."""
+
+    input_errors = (InvalidTest,)
+
+    def __init__(
+        self,
+        test: OperatorTest,
+        seed: int,
+        faults: Sequence[InjectionPoint],
+        oracles: Oracles,
+        timing: Timing | None = None,
+        schedule: int = 0,
+    ) -> None:
+        super().__init__(seed, real_time=test.operator.real_time)
+        self._faults = list(faults)
+        fault_free = oracles.fault_free
+        self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
+        self._test = test
+        self._oracles = oracles
+        self._schedule = schedule
+        self.record = Record(seed, timing=self._timing)
+        self._output = TimedOutput(self.record)
+        self._pod: Pod | None = None
+        self._fork_directory = ""
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main`` on the clock that the operator needs. Raises as ``run_once`` does."""
+        parent = runs_directory(self._test.operator)
+        try:
+            with TemporaryDirectory(prefix="kube-actors-trial-", dir=parent) as self._directory:
+                self._test.operator.drive(main, self.seed)
+        except determinism.Nondeterminism as error:
+            reason = str(error).partition(" in a simulated run")[0]
+            raise NeedsProcess(
+                f"it cannot run on virtual time, for {reason}: try it as a process"
+            ) from None
+        except determinism.Livelock as error:
+            self.record.violate("quiescence", f"it spins without waiting for anything: {error}")
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Report a crash in the cluster as a violation."""
+        if record.levelno < logging.ERROR:
+            return
+        if record.exc_info and record.exc_info[1]:
+            text = describe_exception(record.exc_info[1])
+        elif record.name.startswith("kube_actors.apiserver"):
+            # What concerns secrets is logged without its exception.
+            text = record.getMessage().partition("\n")[0]
+        else:
+            return
+        # A crash during the shutdown comes too late for the redaction in ``outcome``.
+        for secret, key in self._observer.secrets.items():
+            text = text.replace(secret, f"‹{key}›")
+        self.record.violate("internal-error", text)
+
+    def suspend(self) -> bool:
+        """End the operator's process, and remove the files that this fork made for it."""
+        suspended = bool(self._pod and self._pod.suspend())
+        if self._fork_directory:
+            shutil.rmtree(self._fork_directory, ignore_errors=True)
+        return suspended
+
+    def resume(self) -> bool:
+        """Rebuild the operator's process by replaying its input."""
+        self._fork_directory = mkdtemp(dir=runs_directory(self._test.operator))
+        return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
+
+    async def _before_start(self) -> None:
+        """Allow a fork of the cluster to which only the set-up has been applied."""
+        self._before_step(0)
+
+    def _before_step(self, step: int) -> None:
+        """Allow a fork here. A forked run continues with the faults and variant requested for it.
+
+        That is sound because nothing so far has depended on the faults from this step on.
+        """
+        if request := self.checkpoint(step):
+            self._adopt(request)
+
+    def _adopt(self, request: tuple[Sequence[InjectionPoint], Variant | None]) -> None:
+        self._faults[:], variant = request
+        if variant:
+            steps, self._oracles, self._timing = variant
+            self.record.timing = self._timing
+            if steps is not None:
+                self._test.steps = list(steps)
+                self._test.expect = ()  # They hold only for the original steps.
+
+    @property
+    def _is_first_run(self) -> bool:
+        return not self._timing.learned and self._oracles.fault_free is None
+
+    def make_cluster(self) -> Cluster:
+        """Start the record's clock, and return a cluster of simulated nodes."""
+        test = self._test
+        operator = self._test.operator
+        self._observer = Observer(test, self.record)
+        self._output.clock = self._observer.clock
+        single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
+        if getattr(operator, "skips_idle", False):
+            single_master = evolve(_SINGLE_MASTER_VIRTUAL, lazy_leases=True)
+        return Cluster(
+            test.masters,
+            test.nodes,
+            runtime="simulated",
+            images=test.images,
+            timings=single_master if test.masters == 1 else Timings(),
+            ready_timeout_s=START_S * operator.pace,
+            **operator.cluster_options(self.seed),
+        )
+
+    async def set_up(self) -> None:
+        """Apply the test's set-up, and prepare the operator's pod and its faults."""
+        test = self._test
+        observer = self._observer
+        cluster = self.cluster
+        if test.masters == 1:
+            cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
+        self.tasks.start_soon(observer.follow, cluster.store)
+        self._user = User(cluster.client, test, observer, self._faults)
+        namespace, token = await self._user.prepare()
+        directory = Path(self._directory)
+        stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
+        account = test.account.partition("/")[2] or "operator"
+        stage = evolve(
+            stage,
+            refused=observer.refused,
+            next_change=observer.next_change,
+            account=account,
+            servers=self._servers(namespace),
+        )
+        self._pod = Pod(test.operator, test.deployment, stage)
+        await self._pod.prepare()
+        await self._before_start()
+        if self._pod.writable:
+            report = partial(observer.set_outside, VOLUME_FILES)
+            period_s = test.quiet_s * test.operator.pace / 2
+            self.tasks.start_soon(self._pod.follow_files, report, period_s, test.ignored_files)
+        self._supervisor = Supervisor(self._pod, observer)
+        self._injector = Injector(self._faults, stage, self._supervisor, observer)
+        self._waiter = Waiter(
+            test,
+            self._timing,
+            self._oracles.matters,
+            self.record,
+            observer,
+            self._supervisor,
+            self._user,
+        )
+        if rules := _latency_rules(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
+            observer.latency_rules = cluster.faults.add(*rules).names
+        observer.heal_faults = partial(self._injector.release, math.inf)
+        self.record.happened = self._injector.happened
+        cluster.app.faults.listeners += [
+            observer.on_request,
+            self._supervisor.on_request,
+            self._injector.on_request,
+        ]
+
+    def _servers(self, namespace: str) -> Servers | None:
+        """Create the servers that the operator can reach besides the API; None if there are none.
+
+        These are scripted stand-ins, and operands: pods that run the test's ``images``. It also
+        makes the stand-ins answer ``exec`` on simulated nodes.
+        """
+        test, cluster = self._test, self.cluster
+        if not (test.stand_ins or test.images):
+            return None
+        script = test.stand_ins or Script()
+        stand_ins = StandIns(script, self._observer, answers_all=test.drafts_stand_ins)
+        for machine in cluster.faults.machines.values():
+            if isinstance(machine.runtime, SimulatedRuntime):
+                machine.runtime.on_exec = stand_ins.exec
+        operands = cluster.client_host("client/operator", namespace) if test.images else None
+        return Servers(stand_ins, operands, self.tasks)
+
+    @contextmanager
+    def observing(self) -> Iterator[None]:
+        """End the scenario at its first violation, and record the state at that moment."""
+        with self._observer.scenario:
+            yield
+        self.cluster.app.faults.listeners.clear()
+        self.record.end = self.record.end or dict(self._observer.state)
+        self.record.lasted_s = self._output.clock()
+
+    async def disturb(self) -> None:
+        """Start the operator, and take the user's steps with their faults."""
+        self.tasks.start_soon(self._supervisor.run)
+        await self._run_step(Step("the start"))
+        self._initial_keys = set(self._observer.state)
+        for step in self._test.steps:
+            await self._run_step(step)
+
+    async def recover(self) -> None:
+        """Check the final state, then delete the user's objects and look for leaks."""
+        await self._check_final_state()
+        self.cluster.faults.heal()
+        await self._check_cleanup(self._initial_keys)
+
+    def outcome(self) -> Record:
+        """Check the operator's output for secrets, and redact them throughout the record."""
+        record = self.record
+        record.log = self._output.getvalue().decode(errors="replace")
+        redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
+        record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
+        for secret, key in self._observer.secrets.items():
+            is_new = key.partition(" ")[0] not in self._test.logged_keys
+            if is_new and secret in record.log and "no-secret-logged" not in self._test.without:
+                record.violate("no-secret-logged", f"{key} is in its output")
+            redact(record, secret, redactions[secret])
+        return record
+
+    async def _run_step(self, step: Step) -> None:
+        """Arm the next step's faults, take the step, and wait for the operator's reaction."""
+        observer, injector = self._observer, self._injector
+        if self._describe_stuck_deletion():
+            # Like kubectl, the user waits for a deletion to finish.
+            observer.heal_faults()
+            await self._await_invariants(finalizers=self._describe_stuck_deletion)
+        observer.step += 1
+        self._before_step(observer.step)
+        observer.remark("user", step.text)
+        injector.begin(step.text)
+        began_s = observer.elapsed_s
+        await self._user.take(step)
+        injector.taken()
+        waited_s = observer.elapsed_s - began_s if step.wait_s or step.awaited else 0.0
+        await self._await_reaction(waited_s / self._test.operator.pace)
+        if injector.end():
+            await self._waiter.quiescence()
+            injector.release(observer.step)
+
+    async def _await_reaction(self, waited_s: float) -> None:
+        """Wait as long as the step took without faults, less ``waited_s``, and for quiescence."""
+        waiter = self._waiter
+        step = self._observer.step
+        steps_s = self._timing.steps_s
+        await waiter.quiescence(at_least_s=steps_s[step] - waited_s if step < len(steps_s) else 0)
+        if self._is_first_run and (step or not self._test.steps):
+            await waiter.linger()
+
+    async def _check_final_state(self) -> None:
+        """End the lasting faults, wait for the expected state, and save it as ``record.end``.
+
+        The first fault-free run also validates the names in the user's checks, and restarts the
+        operator to check that this changes nothing.
+        """
+        observer = self._observer
+        test = self._test
+        fault_free = self._oracles.fault_free
+        # A fault that has not been injected yet stays armed: the operator may be backing off.
+        observer.heal_faults()
+        await self._waiter.retries()
+        await self._waiter.sleep(self._timing.final_wait_s)
+        if self._is_first_run:
+            # By now the operator has installed whatever definitions it brings.
+            for option, checks in (("expect", test.expect), ("always", test.always)):
+                if problem := unknown_name(checks, observer.objects):
+                    raise InvalidTest(f"{option}: {problem}")
+        if self._is_first_run and test.steps:
+            await self._waiter.until(progress=lambda: "" if self.record.wrote else "no write yet")
+        if not fault_free and test.steps:
+            observer.violate(
+                "progress", self._oracles.lack_of_progress(self.record, self._user.changed)
+            )
+        await self._await_invariants(
+            finalizers=self._describe_stuck_deletion,
+            expect=lambda: failure(test.expect, observer.objects),
+            final_state=self._comparison(self._oracles),
+        )
+        self.record.end = dict(observer.state)
+        observer.step += 1
+        if fault_free:
+            observer.violate("no-loss", self._oracles.loss(self.record, test))
+        elif self._is_first_run and "idempotent" not in test.without:
+            differs = self._comparison(self._oracles.expecting(self.record))
+            observer.remark("user", "restart the operator")
+            self._supervisor.kill()
+            await self._await_invariants(idempotent=differs)
+        await anyio.lowlevel.checkpoint()
+
+    async def _check_cleanup(self, initial_keys: set[Key]) -> None:
+        """Delete the user's objects, and check that those of the operator disappear too."""
+
+        def leaked_keys() -> list[Key]:
+            """List the remaining objects that the operator created and should have removed."""
+            creations = {
+                (change.key, change.revision)
+                for change in self.record.changes
+                if change.before is None
+            }
+            writes = ((key_of(line), line.version) for line in self.record.lines if is_write(line))
+            state = self._observer.state
+            created_by_operator = {key for key, _ in creations.intersection(writes)}
+            remaining = (state.keys() & created_by_operator) - initial_keys
+            return sorted(key for key in remaining if not self._oracles.may_remain(key, state))
+
+        def describe_leak() -> str:
+            keys = leaked_keys()
+            return f"{keys[0]} is still there after the user deleted everything" if keys else ""
+
+        # The objects that a function step created are unknown, and so cannot be deleted.
+        if self._user.applied and not any(step.done for step in self._test.steps):
+            self._observer.remark("user", "delete everything")
+            await self._user.delete_applied(initial_keys)
+            self._waiter.awaits_polls = False  # The invariants say when all is gone.
+            await self._await_invariants(
+                finalizers=self._describe_stuck_deletion, no_leak=describe_leak
+            )
+            self.record.leaks = frozenset(key.resource for key in leaked_keys())
+
+    def _comparison(self, oracles: Oracles) -> Callable[[], str]:
+        """Return a function that describes how the state differs from the expected one."""
+
+        @lru_cache(1)
+        def difference(changes: int) -> str:
+            return oracles.difference(evolve(self.record, end=self._observer.state))
+
+        return lambda: difference(self._observer.changes)
+
+    def _describe_stuck_deletion(self) -> str:
+        for key in sorted(self._user.deleted & self._observer.state.keys()):
+            metadata = self._observer.state[key]["metadata"]
+            if "deletionTimestamp" in metadata:
+                return f"{key} does not go: its finalizers are {metadata.get('finalizers', [])}"
+        return ""
+
+    async def _await_invariants(self, **invariants: Callable[[], str]) -> None:
+        if violation := await self._waiter.until(**invariants):
+            self._observer.violate(*violation)
+            await anyio.lowlevel.checkpoint()

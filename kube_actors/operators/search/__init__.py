@@ -1,0 +1,38 @@
+"""The search, which connects the four stages: it plans runs, makes them, and has them judged.
+
+Fault-free runs come first, and define the expected state. A run with faults that fails for a new
+cause is shrunk and confirmed before it becomes a finding.
+"""
+
+from kube_actors.operators.search.acceptance import (
+    add_accepted,
+    conclude,
+    count_new,
+    is_accepted,
+    read_accepted,
+)
+from kube_actors.operators.search.baseline import Baseline
+from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork
+from kube_actors.operators.search.confirmation import Attempt
+from kube_actors.operators.search.exploration import Progress, confirm, default_jobs, search
+from kube_actors.operators.search.single_run import check_start, draft_stand_ins, run_once
+
+__all__ = [
+    "Attempt",
+    "Baseline",
+    "Checkpoints",
+    "Progress",
+    "SEED",
+    "add_accepted",
+    "can_fork",
+    "check_start",
+    "conclude",
+    "confirm",
+    "count_new",
+    "default_jobs",
+    "draft_stand_ins",
+    "is_accepted",
+    "read_accepted",
+    "run_once",
+    "search",
+]

@@ -1,0 +1,132 @@
+"""The file of accepted findings: one identifier on each line, and comments after ``#``."""
+
+import re
+from collections.abc import Collection, Iterable
+from pathlib import Path
+
+from kube_actors.operators.judge import Cause
+from kube_actors.operators.plan import InvalidTest
+from kube_actors.operators.record import INVARIANTS
+from kube_actors.operators.report import Diagnosis, Verdict
+from kube_actors.serialization import (
+    ANY_FILE,
+    InputError,
+    expand_home,
+    is_stream,
+    printable,
+    read_text,
+    shown,
+    write_output,
+)
+
+_ENTRY = re.compile(r"(?:id:\s*)?(([a-z-]+)-[0-9a-f]{8})")
+_HEADER = "# Findings of `kube-actors test` that do not fail it. Delete a line once it is fixed.\n"
+
+
+def read_accepted(path: str | Path | None) -> frozenset[str]:
+    """Return the identifiers in a file, or none without a file. Raises InvalidTest."""
+    if path is None:
+        return frozenset()
+    identifiers = set()
+    try:
+        for number, line in enumerate(re.split(r"\r\n?|\n", read_text(expand_home(path))), 1):
+            if not (entry := line.partition("#")[0].strip()):
+                continue
+            match = _ENTRY.fullmatch(entry.lower())
+            if not match or match[2] not in INVARIANTS:
+                expected = "the id of one finding, such as final-state-1a2b3c4d, or a # comment"
+                raise InputError(path, f"expected {expected}, not {shown(entry)}", number)
+            identifiers.add(match[1])
+    except InputError as error:
+        raise InvalidTest(f"accepted: {error}") from None
+    return frozenset(identifiers)
+
+
+def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
+    """Append the findings' identifiers that a file lacks, and return their number.
+
+    The file is created if it does not exist. Raises InvalidTest or OSError.
+    """
+    path = expand_home(path)
+    known: frozenset[str] = frozenset()
+    text = _HEADER
+    exists = path.exists() and not is_stream(path)
+    if exists:
+        known = read_accepted(path)
+        text = read_text(path)
+    lines = {
+        identifier: f"{identifier}  # {printable(' '.join(finding.text.split()))}\n"
+        for finding in findings
+        for identifier in finding.ids
+        if identifier not in known
+    }
+    if lines or not exists:
+        ending = "\n" if text and not text.endswith("\n") else ""
+        write_output(path, text + ending + "".join(lines.values()), ANY_FILE)
+    return len(lines)
+
+
+def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
+    """Check whether every symptom of a finding is accepted.
+
+    Grouping is a heuristic, so it must not hide a new symptom or trigger behind an accepted one.
+    """
+    return not _new_causes(finding, accepted)
+
+
+def _new_causes(finding: Diagnosis, accepted: Collection[str]) -> list[Cause]:
+    known = [cause for cause in finding.causes if cause.id in accepted]
+    related = list(known)
+    for cause in related:  # The list grows.
+        others = (other for other in finding.causes if other not in related)
+        related += [each for each in others if cause.same_trigger(each) or each.same_trigger(cause)]
+    return [
+        cause
+        for cause in finding.causes
+        if cause not in related or not any(map(cause.same_symptom, known))
+    ]
+
+
+def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
+    """Count the findings that are not accepted."""
+    return sum(not is_accepted(finding, accepted) for finding in verdict.findings)
+
+
+def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
+    """Turn warnings into findings if ``strict``, and set the accepted findings aside.
+
+    Unless the operator could be ``searched``, nothing is accepted: such a pass would be empty.
+    """
+    if strict:
+        verdict.findings = verdict.findings + verdict.warnings
+        verdict.warnings = []
+    if not accepted:
+        return
+    if not searched:
+        verdict.notes.append("no finding is accepted while one prevents the search")
+        return
+    findings = verdict.findings
+    unaccepted = [
+        index for index, finding in enumerate(findings) if not is_accepted(finding, accepted)
+    ]
+    verdict.accepted = [
+        finding for index, finding in enumerate(findings) if index not in unaccepted
+    ]
+    verdict.findings = [findings[index] for index in unaccepted]
+    new_index_by_old: dict[int | None, int] = {old: index for index, old in enumerate(unaccepted)}
+    new_index_by_run = {finding.run: index for index, finding in enumerate(verdict.findings)}
+    verdict.results = [
+        run._replace(finding=new_index_by_old.get(run.finding, new_index_by_run.get(number)))
+        for number, run in enumerate(verdict.results, 1)
+    ]
+    failed = (run.finding for run in verdict.results if run.finding is not None)
+    verdict.broken = sum(bool(verdict.findings[index].faults) for index in failed)
+    verdict.notes += [
+        f"finding {number} is accepted but for a new symptom, {cause.id}: {cause.symptom}"
+        for number, finding in enumerate(verdict.findings, 1)
+        if finding.id in accepted
+        for cause in _new_causes(finding, accepted)
+    ]
+    seen = {identifier for finding in findings + verdict.warnings for identifier in finding.ids}
+    if unseen := accepted - seen:
+        verdict.notes.append(f"accepted, but not seen in these runs: {', '.join(sorted(unseen))}")

@@ -1,0 +1,467 @@
+"""The fault-free runs, which define the expected final state and how long to wait for it.
+
+The first run waits generously, to measure how long the operator takes. The others use that timing,
+and vary the order of requests and watch events (the schedule). A field that ends with a new value
+in almost every run is volatile, and is masked. A field that ends with one of a few values shows a
+race, which is reported and then masked too, so that no fault is blamed for it.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import closing
+from copy import copy
+from functools import cached_property, partial
+from math import inf
+
+from attrs import evolve
+
+from kube_actors.campaign import Round, run_rounds
+from kube_actors.operators.judge import (
+    ORACLE,
+    Mask,
+    add_finding,
+    compare_paths,
+    real_work,
+    unfinished_work,
+)
+from kube_actors.operators.plan import (
+    InvalidTest,
+    OperatorTest,
+    StepRejected,
+    direct_steps,
+    extended,
+    last_change_s,
+    learn_timing,
+    unknown_resource,
+    variant,
+    with_recorded_steps,
+)
+from kube_actors.operators.record import (
+    COUNT,
+    SAFETY,
+    WARNINGS,
+    Difference,
+    Key,
+    Record,
+    Timing,
+    failures,
+    field_rank,
+    is_annotation,
+    is_custom,
+    is_write,
+    written,
+)
+from kube_actors.operators.report import Diagnosis, Verdict
+from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
+from kube_actors.operators.search.single_run import run_once
+
+_PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
+_GOALS_MAX, _RELAXATIONS_MAX = 3, 8
+Field = tuple[Key, str]
+
+
+class Baseline:
+    """Runs a test without faults, to learn the final state and timing that later runs must match.
+
+    It creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
+
+    Args:
+        test: The operator and its scenario.
+        jobs: The most runs at once.
+        cache: Keeps the runs that pass.
+        on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
+        defers: Leave the schedules to ``finish``. Until then, a run that ends as the fault-free one
+            has passed, but no failure can be judged.
+        varying: The fields that another scenario has shown to vary, as in ``Mask.learned``.
+        doubles: Let ``excuses`` run as many schedules again.
+
+    Attributes:
+        test: The test for further runs, which tolerates what fails without faults.
+        jobs: The number of runs that may overlap; 1 if instances of the operator collide.
+        usable: Whether the runs passed, so that runs with faults can be compared with them.
+    """
+
+    verdict: Verdict
+    usable: bool
+
+    def __init__(
+        self,
+        test: OperatorTest,
+        jobs: int,
+        cache: Cache | None = None,
+        on_findings: Callable[[Verdict], None] = lambda verdict: None,
+        *,
+        defers: bool = False,
+        varying: frozenset[str] = frozenset(),
+        doubles: bool = True,
+    ) -> None:
+        self._defers, self._doubles = defers, doubles
+        self._varying = varying
+        self.cache = cache or Cache()
+        self._on_findings = on_findings
+        self._establish(test, jobs)
+        if self.cache.reused and not (self.usable and self._cache_is_valid()):
+            self.cache.clear()
+            self._establish(test, jobs)
+        if self.verdict.findings:
+            on_findings(self.verdict)
+
+    def _cache_is_valid(self) -> bool:
+        """Check the cached runs against a new one, as an operator may have inputs that we miss."""
+        cached, mask = self.verdict.fault_free, self.verdict.mask
+        fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
+        same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
+        same_leaks = fresh.leaks <= mask.leaks
+        return (
+            same_writes and same_leaks and not (failures(fresh) or self.differences(fresh, cached))
+        )
+
+    def _establish(self, test: OperatorTest, jobs: int) -> None:
+        """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
+
+        It sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
+        """
+        self.test = test
+        self.jobs = jobs
+        self._failed_runs: list[Record] = []
+        self._run_fault_free()
+        while not self.usable and self._relax():
+            pass
+        self.verdict.test = test
+        if not self.usable:
+            self.verdict.notes.append("no fault was injected: there is no final state to compare")
+        elif failed := sorted({name for run in self._failed_runs for name in failures(run)}):
+            skipped = ", ".join(sorted(self.test.without - test.without))
+            note = f"the other runs tolerate what fails without faults ({', '.join(failed)})"
+            if skipped:
+                note += f", and do not check {skipped}"
+            self.verdict.notes.append(note)
+
+    def _relax(self) -> bool:
+        """Begin again without the check that failed, and keep its finding; False if impossible."""
+        earlier = self.verdict
+        if len(self._failed_runs) == _RELAXATIONS_MAX:
+            return False
+        if (test := relaxed(self.test, earlier.fault_free)) is None:
+            return False
+        if not self.cache.reused:  # Cached runs have yet to be checked.
+            self._on_findings(earlier)
+        self.test = test
+        self._failed_runs.append(earlier.fault_free)
+        try:
+            self._run_fault_free()
+        except StepRejected:  # The step may depend on what has failed.
+            self.verdict = earlier
+            self.usable = False
+            return False
+        findings = list(earlier.findings)
+        for finding in self.verdict.findings:
+            add_finding(findings, finding)
+        self.verdict.findings = findings
+        self.verdict.test = earlier.test
+        return True
+
+    def _run_fault_free(self) -> None:
+        """Start a new verdict with the first run, and make the other runs if that one passes."""
+        test = self.test
+        self._long_run: Record | None = None
+        self._mask_before_schedules: Mask | None = None
+        self._tried_more_schedules = not self._doubles
+        self._long_run_wait_s = 0.0
+        first, mask = make_first_run(self.cache, test, self._varying)
+        self._runs = [first]
+        self.verdict = Verdict(first, mask, test=test, fault_free_runs=1)
+        self.usable = not failures(first)
+        self._report(first)
+        if self.usable:
+            # By now the operator has installed whatever definitions it brings.
+            if problem := unknown_resource(test.ignore, first.end):
+                raise InvalidTest(f"ignore: {problem}")
+            self._learn(first)
+
+    def _learn(self, first: Record) -> None:
+        """Learn the timing and the mask from the first run, then run the other schedules."""
+        test, verdict = self.test, self.verdict
+        verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
+        self._timing = learn_timing(test, first, verdict.mask.matters)
+        goals = unfinished_work(first, len(test.steps))
+        if goals and "goal" not in test.without:
+            more = f"; and {len(goals) - _GOALS_MAX} more" if len(goals) > _GOALS_MAX else ""
+            verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
+        defers = self._defers and not self.cache.reused
+        seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
+        runs = self._run_schedules(seeds)
+        if self._missed_work(runs[0]):
+            self._timing = with_recorded_steps(test, self._timing, first)
+            runs = self._run_schedules(seeds)
+        if (missed := self._missed_work(runs[0])) and "goal" not in test.without:
+            text = f"it wrote {missed} only in the first fault-free run, so they are not compared"
+            verdict.warnings.append(_finding("goal", text, runs[0]))
+        verdict.fault_free = runs[0]
+        self.usable = not failures(runs[0])
+        if self.usable and defers:
+            # Two runs cannot tell a race from a volatile field, so this mask is provisional.
+            self._mask_before_schedules = verdict.mask
+            verdict.mask = verdict.mask.learn(first, runs[0])
+        elif self.usable:
+            self._compare(runs)
+
+    def _missed_work(self, record: Record) -> str:
+        """Name the resources that the first run's steps led to, but that a passing run lacks."""
+        steps = [each for each in self._runs[0].moments if each.step <= len(self.test.steps)]
+        missed = {work.key.resource for work in real_work(steps) if not work.is_status}
+        missed &= written(self._runs[0]) - written(record)
+        return "" if failures(record) else ", ".join(sorted(missed))
+
+    @property
+    def is_finished(self) -> bool:
+        """True unless schedules are left for ``finish``."""
+        return self._mask_before_schedules is None
+
+    def finish(self) -> None:
+        """Run the schedules that were deferred, and add their findings to the verdict."""
+        if self._mask_before_schedules:
+            self.verdict.mask, self._mask_before_schedules = self._mask_before_schedules, None
+            runs = self._run_schedules(range(2, self.test.schedules + 1))
+            self._compare([self.verdict.fault_free, *runs])
+
+    def _run_schedules(self, seeds: Sequence[int]) -> list[Record]:
+        """Run the seeds and report their violations; one at a time, if overlapping runs collide."""
+        runs = self._run(seeds, self._timing)
+        may_collide = self.jobs > 1 and self.test.operator.real_time
+        if may_collide and any(_collided(run, self._runs[0]) for run in runs):
+            self.jobs = 1
+            self.verdict.notes.append("runs did not overlap: two instances of the operator collide")
+            runs = self._run(seeds, self._timing)
+        return [self._confirm_and_report(run) for run in runs]
+
+    def reused(self) -> "Baseline":
+        """Return a copy for a further search, whose verdict has no results yet."""
+        other = copy(self)
+        other.cache = Cache()
+        other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self.test)
+        return other
+
+    def excuses(self, record: Record) -> bool:
+        """Check whether a run's final state is also possible without faults.
+
+        The first call tries more schedules. If the run still changed something long after its last
+        step, a fault-free run gets as much time, since the change may be due in any case.
+        """
+        test, verdict = self.test, self.verdict
+        if not self._tried_more_schedules:
+            self._tried_more_schedules = True
+            seeds = range(test.schedules + 1, 2 * test.schedules)
+            self._compare([self._confirm_and_report(run) for run in self._run(seeds, self._timing)])
+        late_s = last_change_s(test, record, verdict.mask.matters)
+        if late_s > max(self._long_run_wait_s, self._timing.linger_s):
+            self._run_long([0], 2 * late_s)
+        return any(
+            not self.differences(record, run) for run in (verdict.fault_free, self._long_run) if run
+        )
+
+    def ends_as_long_run(self, record: Record) -> bool:
+        """Check, without a further run, whether a run ends as a longer fault-free one has."""
+        return self._long_run is not None and not self.differences(record, self._long_run)
+
+    def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
+        """Detect fields in which the fault-free run is wrong, rather than the run ``record``.
+
+        These are the fields in which ``record`` agrees with a run that creates the final objects
+        directly. A fault can hide a step from the operator, which must then reach the same state
+        without it. Returns the finding and the warning, if any, and masks their fields.
+        """
+        verdict = self.verdict
+        fault_free = self.verdict.fault_free
+        if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
+            return None, None
+        fields = {difference[:2] for difference in self.differences(record, fault_free)}
+        fields -= {difference[:2] for difference in self.differences(record, direct)}
+        if not fields:
+            return None, None
+        errors, doubtful = compare_paths(fault_free, direct, verdict.mask)
+        differences = (*errors, *doubtful)
+        verdict.mask = verdict.mask.hide(fields.union(difference[:2] for difference in differences))
+        if not differences:
+            return None, None
+        finding = _finding(ORACLE, f"{differences[0]} as after direct creation", fault_free)
+        finding = evolve(finding, differences=differences, reference=direct)
+        return (finding, None) if errors else (None, finding)
+
+    @cached_property
+    def _direct_creation_run(self) -> Record | None:
+        """Run a variant of the test that creates each object in its final version at once.
+
+        Returns None if there is no such variant, or if its steps are rejected or its run fails.
+        """
+        if (steps := direct_steps(self.test.steps)) is None:
+            return None
+        slowest_s = max(self._timing.steps_s, default=0.0)
+        timing = evolve(self._timing, steps_s=(0.0, *[slowest_s] * len(steps)))
+        try:
+            record = run_once(variant(self.test, steps), 0, mask=self.verdict.mask, timing=timing)
+        except StepRejected:
+            return None
+        return None if failures(record) else record
+
+    def differences(self, record: Record, expected: Record) -> list[Difference]:
+        """Compare the final states of two runs under the current mask."""
+        return self.verdict.mask.compare(record, expected)
+
+    def _run(self, seeds: Iterable[int], timing: Timing) -> list[Record]:
+        """Return a fault-free run for each seed, from the cache or else run in parallel.
+
+        Seeds 0 and 1 use the default schedule. Only runs that pass are cached.
+        """
+
+        def run_seed(seed: int) -> Record:
+            schedule = seed if seed > 1 else 0
+            return run_once(
+                self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
+            )
+
+        slots = {seed: cache_slot(self.cache, self.test, seed, timing) for seed in seeds}
+        runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
+        uncached = [seed for seed in slots if seed not in runs]
+        rounds = [Round(uncached, max(1, min(self.jobs, len(uncached))))]
+        with closing(run_rounds(run_seed, rounds, on_lost=_lost_run)) as results:
+            for seed, run in results:
+                runs[seed] = run
+                if not failures(run):
+                    self.cache.save(slots[seed], run)
+        return [runs[seed] for seed in slots]
+
+    def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
+        """Run the seeds with extended timeouts and a final wait of up to ``wait_s``."""
+        timing = extended(self.test, self._timing)
+        runs = self._run(seeds, evolve(timing, final_wait_s=min(wait_s, timing.settle_s)))
+        self._long_run = next((run for run in runs if not run.seed), self._long_run)
+        self._long_run_wait_s = wait_s
+        for run in runs:
+            self.verdict.mask = self.verdict.mask.learn_volatile([run])
+        return runs
+
+    def _run_against(self, reference: Record, seeds: Sequence[int]) -> list[Record]:
+        """Run schedules that take the extended wait only while they differ from ``reference``."""
+        test, mask, timing = self.test, self.verdict.mask, extended(self.test, self._timing)
+
+        def run_seed(seed: int) -> Record:
+            record = run_once(test, seed, (), reference, mask, timing=timing, schedule=seed)
+            return evolve(record, violations={})
+
+        results = run_rounds(run_seed, [Round(seeds, len(seeds))], on_lost=_lost_run)
+        return [record for _, record in results]
+
+    def _confirm_and_report(self, record: Record) -> Record:
+        """Report a run's violations. Unless they are of safety, retry it with more time first."""
+        if failures(record) - set(SAFETY):
+            (record,) = self._run([record.seed], extended(self.test, self._timing))
+        self.verdict.fault_free_runs += 1
+        self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
+        self._report(record)
+        return record
+
+    def _report(self, record: Record) -> None:
+        """Add a run's violations to the verdict's findings or warnings, once per invariant."""
+        verdict = self.verdict
+        for name in record.violations:
+            diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
+            if all(finding.invariant != name for finding in diagnoses):
+                text = record.violations[name].text
+                if record is not self._runs[0] and name not in WARNINGS:
+                    text += "; another fault-free schedule passed, so this is a race"
+                diagnoses.append(_finding(name, text, record))
+
+    def _compare(self, runs: list[Record]) -> None:
+        """Mask the fields that vary between the passing runs, and report those that are races."""
+        verdict = self.verdict
+        self._runs += [run for run in runs if not failures(run)]
+        verdict.mask = verdict.mask.learn_volatile(self._runs)
+        varying = verdict.mask.variations(self._runs)
+        racy = {field: values for field, values in varying.items() if _is_race(field, values)}
+        verdict.mask = verdict.mask.hide(varying.keys() - racy.keys())
+        if racy and "race" not in self.test.without:
+            self._report_race(racy)
+        verdict.mask = verdict.mask.hide(racy)
+
+    def _report_race(self, racy: dict[Field, list[str]]) -> None:
+        """Repeat the runs that disagree with a much longer wait, in case one was only slow."""
+        main_field = min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))
+        values = racy[main_field]
+        # Run 0 is the first, which waits longer. Run 1 is the reference.
+        disagreeing = [
+            run for run, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
+        ]
+        real_time = self.test.operator.real_time
+        # In real time any seed may show it next, but those that did are the likeliest.
+        suspects = [*disagreeing, *self._runs[2:]] if real_time else disagreeing[:1]
+        seeds = list(dict.fromkeys([0, *(run.seed for run in suspects)]))
+        runs: list[Record] = []
+        repeated = None
+        # On skipped time a long run is costly, and the first suspect mostly suffices.
+        size = min(self.jobs, 2) if getattr(self.test.operator, "skips_idle", False) else self.jobs
+        while not repeated and (batch := seeds[len(runs) : len(runs) + size]):
+            runs += (
+                self._run_against(runs[0], batch) if runs and real_time else self._run_long(batch)
+            )
+            reference = runs[0]
+            differing = (run for run in runs if self._racy_differences(run, reference, racy))
+            repeated = next(differing, None)
+        record, expected = (repeated, reference) if repeated else (disagreeing[0], self._runs[1])
+        differences = self._racy_differences(record, expected, racy)
+        if not differences or not (repeated or real_time):
+            return
+        key, path, *_ = differences[0]
+        counts = Counter(racy[key, path]).most_common()
+        outcomes = ", ".join(f"{value or 'absent'} in {count}" for value, count in counts)
+        text = (
+            f"{key}: {'the count' if path == COUNT else path} is {outcomes} of the fault-free runs"
+        )
+        race = partial(evolve, _finding("race", text, record), differences=tuple(differences))
+        diagnoses = self.verdict.findings if repeated else self.verdict.warnings
+        divergence = self.verdict.mask.divergence(record, expected, differences)
+        diagnoses.append(race(repeats=bool(repeated), divergence=divergence, reference=expected))
+
+    def _racy_differences(
+        self, record: Record, expected: Record, racy: Iterable[Field]
+    ) -> list[Difference]:
+        return [
+            difference
+            for difference in self.differences(record, expected)
+            if difference[:2] in racy
+        ]
+
+
+def _writes(record: Record) -> set[tuple[str, str]]:
+    return {(line.verb, line.resource) for line in record.lines if is_write(line)}
+
+
+def _is_race(field: Field, values: list[str]) -> bool:
+    """Check whether a field ends with one of a few values, which the operator chooses.
+
+    The first run waits longer than the others, so it alone proves nothing.
+    """
+    key, path = field
+    # The cluster's own controllers write the status of built-in objects.
+    builtin_status = path.startswith(".status.") and not is_custom(key)
+    bookkeeping = "kopf" in path and is_annotation(path)
+    few_outcomes = len(set(values)) <= max(2, len(values) // 2)
+    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
+
+
+def _collided(record: Record, alone: Record) -> bool:
+    """Check whether a run suffered from others, as when the operator listens on a fixed port."""
+    return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
+
+
+def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
+    record = evolve(record, violations=dict(record.violations))
+    record.violate(invariant, text)
+    record.violations[invariant] = evolve(record.violations[invariant], text=text)
+    return Diagnosis(invariant, (), record)
+
+
+def _lost_run(seed: int, reason: str) -> InvalidTest:
+    return InvalidTest(f"a fault-free run was lost: {reason}")

@@ -1,0 +1,194 @@
+"""Checkpoints: runs of one seed are forked from the start that they share.
+
+Until its first fault is armed, a run is the fault-free run. So one process makes that run, and
+leaves a paused copy of itself before each step. The operator's process is rebuilt in each fork by
+replaying its input. A forked run has the record of a run from boot; whatever goes wrong with it,
+such as an operator that does not repeat itself, the run is made from an earlier point instead.
+
+A command cannot be replayed, so its runs share only the cluster with the test's set-up applied.
+"""
+
+import gc
+from collections import Counter
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from contextlib import ExitStack
+from copy import copy
+from tempfile import mkdtemp
+
+import anyio
+
+from kube_actors.campaign import runner
+from kube_actors.host import is_skipping, skipped_time
+from kube_actors.operators.judge import Expectations, Mask
+from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
+from kube_actors.operators.record import NOISE, Record, State, Timing
+from kube_actors.operators.run import OperatorRun, Variant
+from kube_actors.operators.runners import NO_NAMESPACES, Command, ForkableLoop, Program
+from kube_actors.operators.search.single_run import run_once
+
+SEED = 0
+"""The seed of explored runs. A seed also decides the boot, so other seeds share nothing."""
+_RUNS_MIN = 2
+"""A checkpoint costs about as much as it saves one run."""
+_CHECKPOINTS_MAX = 8
+_GC_THRESHOLD = 200_000
+_REACTION_S, _SETTLE_S = 0.3, 10.0
+"""After the set-up: when forks begin, and from when a change of an object ends them."""
+_STRIDE_MIN_S, _STRIDE_MAX_S = 1.0, 4.0
+"""An idle Go controller has several timers a second. Runs from boot, which confirm, hit each."""
+
+
+class Checkpoints(runner.Forks[Record]):
+    """A context manager whose ``run`` is a faster ``run_once``. Forked workers may share it.
+
+    Args:
+        test: The operator and its scenario.
+        fault_free: The run whose timing and final state most runs will be given.
+        mask: The mask that they will be given.
+        steps: Those before which a checkpoint is kept. Runs that have other steps, another mask or
+            another timing can use only that of step 0, which is the booted cluster.
+    """
+
+    def __init__(
+        self,
+        test: OperatorTest,
+        fault_free: Record,
+        mask: Mask,
+        steps: Collection[int],
+    ) -> None:
+        self._test = test
+        self._fault_free = fault_free
+        self._mask = mask
+        points = {0, *steps} if steps and can_fork(test) else ()
+        for fault, _ in FAULTS.values() if points else ():
+            str(fault)  # This imports and generates code, which every fork would do again.
+        expectations = Expectations(fault_free, mask)
+        if isinstance(test.operator, Command):
+            points = {0} if points and not _lacked_namespaces(fault_free) else ()
+            super().__init__(lambda: _CommandRun(copy(test), expectations), points)
+        else:
+            super().__init__(lambda: OperatorRun(copy(test), SEED, (), expectations), points)
+
+    def run(
+        self,
+        test: OperatorTest,
+        seed: int,
+        faults: Sequence[InjectionPoint] = (),
+        fault_free: Record | None = None,
+        mask: Mask | None = None,
+        *,
+        timing: Timing | None = None,
+    ) -> Record:
+        """Do what ``run_once`` does. ``test`` is our own, or has other steps and no ``expect``."""
+        timing = timing or (fault_free.timing if fault_free else None)
+        if seed == SEED and mask and timing:
+            variant = None
+            same_test = test is self._test and fault_free is self._fault_free
+            if not (same_test and mask == self._mask and timing == self._fault_free.timing):
+                steps = None if test is self._test else test.steps
+                variant = Variant(steps, Expectations(fault_free, mask), timing)
+            fork_step = 0 if variant else _first_step(faults)
+            if record := self.fork((faults, variant), fork_step):
+                return record
+        return run_once(test, seed, faults, fault_free, mask, timing=timing)
+
+
+class _CommandRun(OperatorRun):
+    """A cluster that idles in real time, and whose forks each run a command on skipped time.
+
+    The API's listener stays behind: a fork serves the API inside the command's own network.
+    """
+
+    is_forkable = True
+
+    def __init__(self, test: OperatorTest, expectations: Expectations) -> None:
+        super().__init__(test, SEED, (), expectations)
+        self._loop = ForkableLoop()
+        self._skipping = ExitStack()
+        self._settled: State | None = None
+
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        self._directory = mkdtemp()  # ``Forks`` removes it.
+        anyio.run(main, backend_options={"loop_factory": lambda: self._loop})
+
+    async def set_up(self) -> None:
+        await super().set_up()
+        harmless_s = self._timing.lease_s / 6  # A leader renews that much later, and still in time.
+        if self._faults:
+            self._waiter.stride_s = min(max(harmless_s, _STRIDE_MIN_S), _STRIDE_MAX_S)
+
+    def suspend(self) -> bool:
+        self._skipping.close()
+        return super().suspend()
+
+    async def _before_start(self) -> None:
+        """Let the controllers react to the set-up, then serve forks until an object changes."""
+        assert self._server
+        observer = self._observer
+        self._loop.call_later(_SETTLE_S, self._note_settled)
+        await anyio.sleep(_REACTION_S)
+        gc.freeze()  # A collection in a fork would copy every page.
+        gc.set_threshold(_GC_THRESHOLD)
+        ready_s = observer.elapsed_s
+        self._adopt(await self._server.idle(0, self._await_forkable))
+        self._loop.continue_in_fork()
+        observer.set_elapsed(ready_s)
+        self._skipping.enter_context(skipped_time(observer.note, relaxed=True))
+        if not self.resume():
+            self._server.exit()
+
+    def _note_settled(self) -> None:
+        self._settled = self._lasting_objects()
+
+    async def _await_forkable(self) -> bool:
+        """Check that a fork would lose no thread or socket, and start as a run from boot does."""
+        with anyio.move_on_after(_SETTLE_S / 5):
+            while not runner.can_fork():  # noqa: ASYNC110 - no event tells of an idle thread
+                await anyio.sleep(_REACTION_S)
+        has_only_listener = self._loop.descriptor_count <= 1
+        is_unchanged = self._settled in (None, self._lasting_objects())
+        return has_only_listener and is_unchanged and runner.can_fork()
+
+    def _lasting_objects(self) -> State:
+        """Return the objects that no heartbeat changes."""
+        state = self._observer.state
+        return {key: state[key] for key in state if key.resource not in ("nodes", *NOISE)}
+
+
+def _lacked_namespaces(record: Record) -> bool:
+    """Check whether the machine denied a run's command its own namespaces."""
+    return any(remark.text.startswith(NO_NAMESPACES) for remark in record.remarks)
+
+
+def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
+    """Return the steps at which a checkpoint pays, given the faults of each run of ``SEED``."""
+    runs = Counter(map(_first_step, planned))
+    return {step for step, count in runs.most_common(_CHECKPOINTS_MAX) if count >= _RUNS_MIN}
+
+
+def can_fork(test: OperatorTest) -> bool:
+    """Check whether a forked run of this test would be safe, and lose nothing that a user sees."""
+    operator = test.operator
+    if isinstance(operator, Command):
+        has_own_network = (
+            not test.deployment.host_network
+            if test.deployment
+            else "sandbox" in test.operator.arguments
+        )
+        is_suitable = has_own_network and operator.skips_idle and not is_skipping()
+    else:
+        is_suitable = isinstance(operator, Program) and not operator.is_function
+    if not is_suitable or test.images:
+        return False
+    # What the caller's functions do to the caller's variables would stay in the child.
+    modules = (getattr(check, "__module__", "") or "" for check in (*test.expect, *test.always))
+    has_caller_checks = not all(
+        module.startswith(("kube_actors.", "<run_path>")) for module in modules
+    )
+    if has_caller_checks or any(step.done for step in test.steps):
+        return False
+    return runner.can_fork()
+
+
+def _first_step(faults: Sequence[InjectionPoint]) -> int:
+    return min((point.step for point in faults), default=0)

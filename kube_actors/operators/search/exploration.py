@@ -1,0 +1,344 @@
+"""The search: plans runs with faults, hands them to workers, and groups their failures by cause."""
+
+import os
+import sys
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing
+from itertools import islice
+from pathlib import Path
+
+from attrs import evolve
+
+from kube_actors._base.compat_hooks import accepts_old_keywords
+from kube_actors.campaign import Budget, Limit, Round, run_rounds
+from kube_actors.operators.judge import Cause, Mask
+from kube_actors.operators.plan import (
+    InjectionPoint,
+    InvalidTest,
+    OperatorTest,
+    Plan,
+    PlanQueue,
+    find_points,
+    name_of,
+    parse_point,
+    random_points,
+)
+from kube_actors.operators.report import Diagnosis, RunResult, Verdict
+from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.search.acceptance import conclude, count_new, read_accepted
+from kube_actors.operators.search.baseline import Baseline
+from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
+from kube_actors.operators.search.confirmation import Attempt, Outcome
+
+_RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
+_FORKS_PER_CORE = 2
+"""A forked command leaves its core idle before each jump, until the tracer has looked again."""
+_ROUND_MIN = 8
+_Task = tuple[Plan, Mask, list[Cause]]
+Progress = Callable[[Verdict, int], None]
+
+
+@accepts_old_keywords
+def search(
+    test: OperatorTest,
+    *,
+    seeds: Iterable[int] = (),
+    explore: bool | Iterable[int] = False,
+    inject: Iterable[str | InjectionPoint] = (),
+    budget: int = 1000,
+    findings_max: int = 5,
+    jobs: int | None = 1,
+    strict: bool = False,
+    progress: Progress = lambda verdict, planned: None,
+    option: str = "--",
+    expired: Callable[[], bool] = lambda: False,
+    accepted: str | Path | None = None,
+    cache: str | Path | None = None,
+) -> Verdict:
+    """Run a test without faults, and then with them.
+
+    Args:
+        test: The operator and its scenario.
+        seeds: Each makes one run with up to four random faults.
+        explore: Make one run for each injection point, or for the points with these numbers.
+            The likeliest to reveal a bug come first.
+        inject: Make one run with exactly these faults, with the seed in ``seeds`` if there is one.
+            If the operator no longer reaches one, that fault is tried at all of its points.
+        budget: The most runs with faults, not counting those that confirm and shrink a failure.
+        findings_max: Stop after this many findings.
+        jobs: The number of forked processes. None means one for each core; two for a command with a
+            network of its own; and four in real time, where a run mostly waits.
+        strict: Turn warnings into findings.
+        progress: Called with the verdict so far and the number of planned runs, after each run with
+            faults. A finding that takes no fault comes earlier, with 0 planned runs.
+        option: The prefix of the options in replay commands.
+        expired: Asked after each run with faults; True ends the search.
+        accepted: A file with the identifiers of findings that do not fail the test.
+        cache: A directory that keeps the fault-free runs and the progress for the next search.
+
+    Raises:
+        InvalidTest: The test cannot be run.
+    """
+    points = _parse_points(inject)
+    seeds = list(islice(seeds, budget))
+    accepted_ids = read_accepted(accepted)
+    run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
+    baseline = Baseline(
+        test, jobs or default_jobs(test), run_cache, lambda verdict: progress(verdict, 0)
+    )
+    test, verdict = baseline.test, baseline.verdict
+    if baseline.usable:
+        steps = len(test.steps)
+        verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
+        runs = _Runs(baseline, findings_max, progress, accepted_ids)
+        if points:
+            replay = " ".join(f"{option}inject {point}" for point in points)
+            seed = seeds[0] if seeds else 0
+            if seed:
+                replay = f"{option}seed {seed} {replay}"
+            # A pytest test has the faults in its own arguments, and is simply run again.
+            runs.make([Plan(seed, points, option.rpartition(" ")[0] or replay)])
+            if unreached := {point.fault for point in set(points) - verdict.covered}:
+                verdict.notes.append("an injection point was not reached: the others were tried")
+                plans = _plans(test, verdict, (), True, option)
+                runs.make([plan for plan in plans if plan.faults[0].fault in unreached], budget)
+        else:
+            runs.make(_plans(test, verdict, seeds, explore, option), budget, expired)
+    verdict.notes += run_cache.notes
+    conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
+    verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
+    return verdict
+
+
+def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
+    """Repeat a fault that has failed, as ``search`` injects it, with existing fault-free runs."""
+    if baseline.usable:
+        runs = _Runs(baseline, sys.maxsize, lambda verdict, planned: None)
+        runs.make([Plan(0, (point,), f"--inject {point}", is_repetition=True)])
+    return baseline.verdict
+
+
+def default_jobs(test: OperatorTest) -> int:
+    """Return the number of runs that this machine can make at once."""
+    if "coverage" in sys.modules and sys.modules["coverage"].Coverage.current():
+        return 1  # The lines that ran in a worker would not be counted.
+    affinity = getattr(os, "sched_getaffinity", None)
+    cores = len(affinity(0)) if affinity else os.cpu_count() or 1
+    per_core = _RUNS_PER_CORE if test.operator.real_time else 1
+    if getattr(test.operator, "skips_idle", False):
+        per_core = _FORKS_PER_CORE if can_fork(test) else 1
+    return max(cores, min(per_core * cores, _OVERLAPPING_MAX))
+
+
+def _parse_points(inject: Iterable[str | InjectionPoint]) -> tuple[InjectionPoint, ...]:
+    try:
+        items = [inject] if isinstance(inject, str) else inject
+        points = (parse_point(point) if isinstance(point, str) else point for point in items)
+        return tuple(dict.fromkeys(points))
+    except ValueError as error:
+        raise InvalidTest(f"inject: {error}") from None
+
+
+def _plans(
+    test: OperatorTest,
+    verdict: Verdict,
+    seeds: Sequence[int],
+    explore: bool | Iterable[int],
+    option: str,
+) -> list[Plan]:
+    """Plan a run for each point that ``explore`` selects, and one with random faults per seed.
+
+    ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
+    """
+    possible = verdict.possible
+    if isinstance(explore, bool):
+        chosen = set(range(1, len(possible) + 1)) if explore else set()
+    else:
+        chosen = set(explore)
+    if max(chosen, default=0) > len(possible):
+        raise InvalidTest(f"there is no point {max(chosen)}: this scenario has {len(possible)}")
+    if (seeds or explore) and not (possible or verdict.findings):
+        faults = ", ".join(sorted(test.faults)) or "none were chosen"
+        raise InvalidTest(
+            f"no fault can be injected into this test ({faults}): choose other faults"
+        )
+    numbered = enumerate(possible, 1)
+    plans = [
+        Plan(0, (point,), f"{option}point {number}")
+        for number, point in numbered
+        if number in chosen
+    ]
+    plans += [Plan(seed, random_points(seed, possible), f"{option}seed {seed}") for seed in seeds]
+    return plans
+
+
+class _Runs:
+    """Adds the outcomes to the verdict in the order of the plans, whichever worker is faster."""
+
+    def __init__(
+        self,
+        baseline: Baseline,
+        findings_max: int,
+        progress: Progress,
+        accepted: Collection[str] = (),
+    ) -> None:
+        self._test = baseline.test
+        self._baseline = baseline
+        self._verdict = baseline.verdict
+        self._findings_max = findings_max
+        self._progress = progress
+        self._accepted = accepted
+
+    def make(
+        self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
+    ) -> None:
+        """Run up to ``budget`` plans, and add their outcomes to the verdict and the cache.
+
+        It stops early once there are enough findings, or when ``expired`` returns True.
+        """
+        verdict = self._verdict
+        cache = self._baseline.cache
+        count = min(len(plans), budget)
+        planned = verdict.runs + count
+        queue = PlanQueue(plans, verdict.fault_free, cache.turn)
+        self._progress(verdict, planned)
+        limits = Budget(
+            findings=lambda: count_new(verdict, self._accepted),
+            findings_max=self._findings_max,
+            expired=lambda: verdict.runs < planned and expired(),
+        )
+        if self._test is not verdict.test and limits.findings() >= limits.findings_max:
+            return
+        shared = (plan.faults for plan in plans if plan.seed == SEED and count > 1)
+        steps = worthwhile_steps(shared)
+        checkpoints = Checkpoints(self._test, verdict.fault_free, verdict.mask, steps)
+
+        def work(task: _Task) -> Outcome:
+            plan, mask, known_causes = task
+            record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
+            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known_causes)
+
+        def on_lost(task: _Task, reason: str) -> InvalidTest:
+            return InvalidTest(f"the run of {task[0].replay} was lost: {reason}")
+
+        outcomes = run_rounds(work, self._rounds(queue, count), limits, on_lost=on_lost)
+        with checkpoints, closing(outcomes):
+            for (plan, _, _), outcome in outcomes:
+                count_before = len(verdict.findings)
+                ids_before = verdict.ids
+                self._add(plan, outcome)
+                queue.observe(plan, outcome.record, len(verdict.findings) - count_before)
+                cache.add(name_of(plan), revealed=verdict.ids != ids_before)
+                self._progress(verdict, planned)
+        if limits.reached is Limit.TIME:
+            verdict.notes.append("stopped early, by the time limit")
+
+    def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
+        """Take ``count`` plans from the queue."""
+        # Virtual time promises the same result with any number of workers. So its runs are chosen
+        # in rounds, each after all earlier outcomes are known.
+        run_count = 0
+        in_rounds = queue.adapts and not self._test.operator.real_time
+        while run_count < count:
+            size = min(count - run_count, max(_ROUND_MIN, run_count)) if in_rounds else count
+            chosen = (queue.pop() for _ in range(size))
+            tasks = map(self._task, list(chosen) if in_rounds else chosen)
+            yield Round(tasks, max(1, min(self._baseline.jobs, size)))
+            run_count += size
+
+    def _task(self, plan: Plan) -> _Task:
+        with_faults = [finding for finding in self._verdict.findings if finding.faults]
+        known_causes = [cause for finding in with_faults for cause in finding.causes]
+        return plan, self._verdict.mask, known_causes
+
+    def _add(self, plan: Plan, outcome: Outcome) -> None:
+        """Count a run in the verdict, and file its violations under their causes.
+
+        A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
+        Unconfirmed ones become warnings.
+        """
+        verdict = self._verdict
+        record = outcome.record
+        verdict.runs += 1
+        if not record.happened:
+            verdict.missed += 1
+        verdict.lasted_s += record.lasted_s
+        happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
+        verdict.covered.update(happened)
+        if plan.replay.endswith(f"seed {plan.seed}"):
+            verdict.digests[plan.seed] = record.digest
+        attempt = Attempt(self._test, verdict.fault_free, verdict.mask)
+        findings = list(attempt.findings(record, plan.faults))
+        if any(self._index_of_cause(finding) is None for finding in findings):
+            findings = [
+                finding
+                for confirmed in outcome.confirmed
+                for finding in self._unexcused(confirmed, plan)
+            ]
+            if outcome.recovery_s:
+                verdict.slow.append(outcome.recovery_s)
+            for finding in outcome.unconfirmed:
+                if not any(known.cause.explains(finding.cause) for known in verdict.warnings):
+                    verdict.warnings.append(self._with_run_details(finding, plan))
+        indexes = [self._add_finding(finding, plan) for finding in findings]
+        if any(finding.faults for finding in findings):
+            verdict.broken += 1
+        first = min(indexes, default=None)
+        result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
+        verdict.results.append(result)
+
+    def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
+        """Drop a final state that is possible without faults, or is that of direct creation."""
+        if finding.invariant != "final-state":
+            return [finding]
+        if self._baseline.excuses(finding.record):
+            return []
+        findings = []
+        if finding.faults:
+            error, warning = self._baseline.path_dependence(finding.record)
+            if error:
+                findings.append(evolve(error, revealed_by=finding.faults))
+            if warning:
+                warning = evolve(warning, revealed_by=finding.faults)
+                self._verdict.warnings.append(self._with_run_details(warning, plan))
+        return findings + self._remaining(finding)
+
+    def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
+        """Describe the differences under the current mask; call those without faults a race."""
+        differences = self._baseline.differences(finding.record, self._verdict.fault_free)
+        if not differences:
+            return []
+        name = "final-state" if finding.faults else "race"
+        violation = evolve(finding.record.violations["final-state"], invariant=name)
+        record = evolve(
+            finding.record, violations={name: evolve(violation, text=str(differences[0]))}
+        )
+        if not finding.faults:
+            self._verdict.mask = self._verdict.mask.hide(
+                [difference[:2] for difference in differences]
+            )
+        updated = evolve(finding, invariant=name, record=record, differences=tuple(differences))
+        return [] if name in self._test.without else [updated]
+
+    def _index_of_cause(self, finding: Diagnosis) -> int | None:
+        for index, known in enumerate(self._verdict.findings):
+            if known.explains(finding):
+                return index
+        return None
+
+    def _add_finding(self, finding: Diagnosis, plan: Plan) -> int:
+        """Add a failed run to the finding that has its cause, or as a new one; return the index."""
+        findings = self._verdict.findings
+        index = self._index_of_cause(finding)
+        if index is None:
+            findings.append(self._with_run_details(finding, plan))
+            return len(findings) - 1
+        findings[index] = findings[index].including(evolve(finding, replay=plan.replay))
+        return index
+
+    def _with_run_details(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
+        verdict = self._verdict
+        reference = finding.reference or verdict.fault_free
+        divergence = verdict.mask.divergence(finding.record, reference, finding.differences)
+        finding = evolve(finding, reference=reference, divergence=divergence)
+        return evolve(finding, run=verdict.runs, replay=plan.replay)

@@ -1,0 +1,110 @@
+"""The first fault-free run, and the repetitions that rule out a harmless cause of its failure."""
+
+from copy import copy
+
+from attrs import evolve
+
+from kube_actors.operators.judge import Mask
+from kube_actors.operators.plan import OperatorTest, extended, failure, initial_timing, variant
+from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing, failures
+from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.search.single_run import check_start, run_once
+
+_CONSEQUENCES = {
+    "finalizers": ("no-leak",),
+    "progress": ("expect", "finalizers", "no-leak"),
+    "quiescence": (),
+}
+"""The invariants that can be turned off, and those that would fail from the same cause."""
+
+
+def make_first_run(
+    cache: Cache, test: OperatorTest, varying: frozenset[str]
+) -> tuple[Record, Mask]:
+    """Return the first run, and a mask of its standing objects and the ``varying`` fields.
+
+    Raises:
+        InvalidTest: The test cannot be run.
+    """
+    # Seed 0 comes later: the first run of a process is that in which libraries are imported.
+    first = _first_run(cache, test)
+    idle = test.steps and not first.wrote and "progress" not in test.without
+    if idle or failures(first) - set(SAFETY):
+        first = _first_run(cache, test, timing=extended(test, initial_timing(test)))
+    check_start(test, first)
+    mask = Mask(test.ignore, varying, given=test.given).learn_standing(first)
+    if first.leaks and not failures(first):
+        first, mask = _without_standing_objects(cache, test, first, mask)
+    restart_changed_state = "idempotent" in first.violations
+    if restart_changed_state and _change_is_time_driven(cache, test, first, mask):
+        del first.violations["idempotent"]
+    return first, mask
+
+
+def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | None) -> str:
+    """Name the entry of the cache for the next fault-free run with these settings."""
+    checks = sorted(test.without), sorted(test.logged_keys), len(test.expect), len(test.always)
+    return cache.slot(len(test.steps), checks, seed, timing)
+
+
+def _first_run(
+    cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
+) -> Record:
+    """Make a run with the first seed, or read it. Only runs that pass are kept."""
+    slot = cache_slot(cache, test, 1, timing)
+    if (record := cache.load(slot)) is None:
+        record = run_once(test, 1, mask=mask, timing=timing)
+        if not failures(record):
+            cache.save(slot, record)
+    return record
+
+
+def _without_standing_objects(
+    cache: Cache, test: OperatorTest, first: Record, mask: Mask
+) -> tuple[Record, Mask]:
+    """Mask the standing objects: those that the operator creates even if the user does nothing.
+
+    Returns the first run, repeated if such objects had counted as leaks in it, and the new mask.
+    """
+    timing = first.timing or initial_timing(test)
+    steps_s = (
+        max(moment.at_s for moment in first.moments if moment.step <= len(test.steps))
+        / test.operator.pace
+    )
+    timing = evolve(timing, learned=True, steps_s=(steps_s,))
+    idle = _first_run(cache, variant(test, ()), timing=timing)
+    known = mask.standing
+    mask = mask.learn_standing(idle)
+    if any(key.resource in first.leaks for key in mask.standing - known):
+        first = _first_run(cache, test, mask=mask, timing=first.timing)
+    return first, mask
+
+
+def _change_is_time_driven(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
+    """Check whether a later restart changes nothing: then time caused the change, as by a TTL."""
+    timing = first.timing or initial_timing(test)
+    later = _first_run(cache, test, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
+    return "idempotent" not in later.violations and not failures(later)
+
+
+def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
+    """Return a test that tolerates the violations of a fault-free run, and little else.
+
+    Returns None if there is no final state to compare: the operator crash-loops, does nothing, or
+    sends requests in a hot loop.
+    """
+    test = copy(test)
+    for name, violation in record.violations.items():
+        if name == "no-secret-logged":
+            test.logged_keys |= {violation.text.partition(" ")[0]}
+        elif name in ("expect", "always"):
+            checks = getattr(test, name)
+            others = [check for check in checks if failure([check], record.end) != violation.text]
+            setattr(test, name, others if len(others) < len(checks) else ())
+        elif name in _CONSEQUENCES and name not in test.without:
+            if record.hot_loop or not record.wrote:
+                return None
+            test.without |= {name, *_CONSEQUENCES[name]}
+        elif name not in WARNINGS:
+            return None
+    return test

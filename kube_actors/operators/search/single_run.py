@@ -1,0 +1,86 @@
+"""One run of a test, connected with the oracles that say when it may end."""
+
+from collections.abc import Sequence
+from copy import copy
+
+from attrs import evolve
+
+from kube_actors._base.compat_hooks import accepts_old_keywords
+from kube_actors.operators.judge import Expectations, Mask
+from kube_actors.operators.plan import (
+    InjectionPoint,
+    OperatorTest,
+    StartFailure,
+    initial_timing,
+    variant,
+)
+from kube_actors.operators.record import Record, Timing
+from kube_actors.operators.report import describe_start_failure
+from kube_actors.operators.run import OperatorRun
+from kube_actors.operators.stand_ins import Script, skeleton
+
+
+@accepts_old_keywords
+def run_once(
+    test: OperatorTest,
+    seed: int,
+    faults: Sequence[InjectionPoint] = (),
+    fault_free: Record | None = None,
+    mask: Mask | None = None,
+    *,
+    timing: Timing | None = None,
+    schedule: int = 0,
+) -> Record:
+    """Run a test once, up to its first violation that is more than a warning.
+
+    Args:
+        test: The operator and its scenario.
+        seed: Decides the whole run on virtual time.
+        faults: The faults to inject.
+        fault_free: The run whose final state this one must reach.
+        mask: The fields that are not compared.
+        timing: The waits; by default those of ``fault_free``. A run with neither lingers after
+            each step, and restarts the operator at the end.
+        schedule: Unless it is 0, it seeds short delays of requests and watch events.
+
+    Raises:
+        InvalidTest: The API rejects the scenario.
+        InvalidConfig: The cluster cannot be made.
+    """
+    expectations = Expectations.of(test, fault_free, mask)
+    return OperatorRun(test, seed, faults, expectations, timing, schedule).execute()
+
+
+def check_start(test: OperatorTest, first: Record) -> None:
+    """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
+    if "alive" in first.violations and first.violations["alive"].step != 0:
+        if not first.exited:
+            return
+        # A slow start may fail only after the first step, without being caused by it.
+        timing = evolve(initial_timing(test), final_wait_s=first.lasted_s / test.operator.pace)
+        first = run_once(variant(test, []), first.seed, timing=timing)
+    if "alive" in first.violations and first.violations["alive"].step == 0:
+        raise StartFailure(describe_start_failure(first))
+
+
+def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:
+    """Make one run in which every HTTP request is answered, and draft a stand-ins file from it.
+
+    Returns:
+        YAML with the test's rules and one for each unmatched call, and the number of the latter.
+
+    Raises:
+        InvalidTest: The test cannot be run.
+    """
+    test = copy(test)
+    script = test.stand_ins or Script()
+    test.stand_ins = script
+    test.drafts_stand_ins = True
+    test.expect = ()
+    test.always = ()
+    test.without |= {"progress"}
+    record = run_once(test, 1)
+    text, added = skeleton(script, record)
+    if not added:
+        check_start(test, record)
+    return text, added
