@@ -21,11 +21,9 @@ from kube_actors.campaign import Recording
 from kube_actors.campaign.report import html
 from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, WatchBatch
 from kube_actors.faults import Traced
+from kube_actors.operators.record import Injected
 from kube_actors.selftest.cluster import Change, ClusterSimulation
-from kube_actors.serialization import (
-    output_kinds,
-    write_attachment,
-)
+from kube_actors.serialization import output_kinds, write_attachment
 
 
 class OperatorRecorder:
@@ -107,8 +105,7 @@ class OperatorRecorder:
         record = self.record
         record.violate(invariant, text)
         for window in self.recording.windows:
-            said = f"{window.verb} {', '.join(window.lanes)} at {window.begin_s:.3f} s"
-            remark = operators.Remark("fault", said)
+            remark = Injected(window.verb, f"{', '.join(window.lanes)} at {window.begin_s:.3f} s")
             record.moments.append(operators.Moment(window.begin_s, 0, remark))
         record.moments.sort(key=lambda moment: moment.at_s)
         diverged = operators.Mask().divergence(record, fault_free.record)

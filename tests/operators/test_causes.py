@@ -9,7 +9,15 @@ from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
 from kube_actors.operators.judge.failures import add_finding
 from kube_actors.operators.plan.injection_points import parse_point
-from kube_actors.operators.record import last_error, split_log
+from kube_actors.operators.record import (
+    CleanUpStarted,
+    Facts,
+    RestartRequested,
+    SecretValue,
+    last_error,
+    split_log,
+)
+from kube_actors.operators.report.wording import ONLY_THIS_SCHEDULE
 
 
 def traceback(line, exception="KeyError: 'colour'"):
@@ -71,14 +79,40 @@ def test_a_write_that_one_line_abandons_is_one_cause(line, codes, same):
 
 @pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
 def test_leaks_of_one_secret_or_in_one_line_are_one_cause(secret, same):
-    def leak(key):
-        record = Record(0, log="‹id of secrets n/a›,‹key of secrets n/b›\n‹key of secrets n/c›")
-        record.violate("no-secret-logged", f"{key} is in its output")
+    def leak(key, *secrets):
+        logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
+        record = Record(0)
+        record.violate("no-secret-logged", f"{logged[0]} is in its output", Facts(logged=logged))
         return Diagnosis("no-secret-logged", (), record)
 
-    findings = [leak("id of secrets n/a")]
-    add_finding(findings, leak(f"key of secrets n/{secret}"))
+    findings = [leak("id", "a", "b")]
+    add_finding(findings, leak("key", secret))
     assert ("its other symptoms: key of" in str(findings[0])) == same
+
+
+@pytest.mark.parametrize(
+    ("invariant", "text", "detail", "stored"),
+    [
+        ("alive", "it has ended 3 times", ", at last: KeyError", "alive-87eca661"),
+        (
+            "quiescence",
+            "there is no end of changes",
+            "; its last write: ['a']",
+            "quiescence-8a46b5d9",
+        ),
+        ("expect", "a is 3, not 4", ONLY_THIS_SCHEDULE, "expect-0561a3af"),
+        (
+            "finalizers",
+            "pods n/a does not go: ['a.b/c']",
+            ONLY_THIS_SCHEDULE,
+            "finalizers-7132b643",
+        ),
+    ],
+)
+def test_a_violations_id_is_the_one_that_users_have_stored(invariant, text, detail, stored):
+    record = Record(0)
+    record.violate(invariant, text, Facts(detail))
+    assert Diagnosis(invariant, (), record).id == stored
 
 
 def test_an_error_that_every_run_logs_is_not_shown_as_the_last_exception():
@@ -107,8 +141,7 @@ def test_a_traceback_is_read_from_any_field_of_json(entry, padding):
 
 
 def test_a_finding_names_the_restart_that_the_test_made():
-    texts = ("restart the operator", "delete everything")
-    record = Record(0, [Moment(0, 2, Remark("user", text)) for text in texts])
+    record = Record(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
     record.violate("finalizers", "it does not go")
     text = str(Diagnosis("finalizers", (), record))
     assert "the test killed and restarted the operator, then deleted" in text
@@ -118,7 +151,7 @@ def test_a_finding_names_the_restart_that_the_test_made():
 @pytest.mark.parametrize(("name", "index"), [("a", 0), ("b", 1)])
 def test_an_object_that_never_goes_explains_its_failed_recreation(name, index):
     record = Record(0)
-    record.violate("finalizers", "pods n/a does not go")
+    record.violate("finalizers", "it does not go", Facts(stuck=Key("", "pods", "n", "a")))
     record.violate("path-independence", "differs")
     difference = Difference(Key("", "pods", "n", name), ".metadata.deletionTimestamp", "*", None)
     recreated = Diagnosis("path-independence", (), record, differences=(difference,))

@@ -25,7 +25,7 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
 )
 from kube_actors.operators.discovery.repairs import repair_input
-from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.goal import Sign, Unmet, unfinished_work
 from kube_actors.operators.record import Change, Key, Moment, Record
 from tests.operators.scripts import ORDER, PRELUDE, manifests
 from tests.operators.widgets import CRD, widget
@@ -434,4 +434,4 @@ def test_bookkeeping_is_not_real_work(change: dict[str, Any], grade: Grade) -> N
     changed = Moment(0, 1, Change(7, key, before, before | change))
     record = Record(0, [write, changed], {key: before | change})
     assert assess(record).grade is grade
-    assert ("bookkeeping" in str(unfinished_work(record, 1))) == (grade is Grade.IDLE)
+    assert (Unmet(Sign.ONLY_BOOKKEEPING) in unfinished_work(record, 1)) == (grade is Grade.IDLE)

@@ -8,12 +8,12 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
+from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import forbidden_at_start, unfinished_work
-from kube_actors.operators.judge.oracles import loss
 from kube_actors.operators.judge.paths import compare_paths
 from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.timing import learn_timing
-from kube_actors.operators.record import LogLine, collapse, split_log
+from kube_actors.operators.record import LogLine, RestartRequested, StepTaken, collapse, split_log
 
 WIDGET, SECRET = Key("example.com", "widgets", "n", "a"), Key("", "secrets", "n", "login")
 POD = Key("", "pods", "n", "server")
@@ -187,7 +187,7 @@ def test_user_object_lost_in_a_cascading_delete_is_only_a_warning(
     supplied: Any, counts: Any
 ) -> None:
     changed, direct = run((SECRET, {}), (SECRET, None)), run((SECRET, {}))
-    changed.moments.insert(0, Moment(0, 1, Remark("user", "delete widget/a")))
+    changed.moments.insert(0, Moment(0, 1, StepTaken("remove it", is_deletion=True)))
     direct.supplied = supplied
     assert tuple(map(len, compare_paths(changed, direct, Mask()))) == counts
 
@@ -241,7 +241,7 @@ def test_a_failure_that_returns_after_a_restart_is_an_unmet_goal(
     times_s: Any, is_stuck: bool
 ) -> None:
     record = run(widget())
-    record.moments.append(Moment(10, 2, Remark("user", "restart the operator")))
+    record.moments.append(Moment(10, 2, RestartRequested()))
     record.lasted_s = 40
     record.refusals = [(at_s, "database") for at_s in times_s]
     assert bool(unfinished_work(record, 1)) == is_stuck

@@ -21,6 +21,7 @@ from kube_actors.operators import (
 from kube_actors.operators.judge.goal import unmet_goals
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import last_error, split_log
+from kube_actors.operators.report.wording import describe_unmet
 from tests.operators.corpus import SETUP
 
 
@@ -109,7 +110,9 @@ def test_an_unfinished_object_is_an_unmet_goal(annotation: str, status: Any, mes
     key = Key("example.com", "widgets", "n", "a")
     widget = {"metadata": {"annotations": {"kopf.zalando.org/made": annotation}}, "status": status}
     record = Record(0, [Moment(0, 1, Change(1, key, None, widget))], {key: widget})
-    assert unmet_goals(record, 0) == ([f"widgets n/a {message}"] if message else [])
+    assert list(map(describe_unmet, unmet_goals(record, 0))) == (
+        [f"widgets n/a {message}"] if message else []
+    )
 
 
 def test_generated_regression_test_repeats_the_arguments_and_faults() -> None:

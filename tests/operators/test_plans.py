@@ -11,7 +11,7 @@ from kube_actors.operators.record import LogLine
 
 
 def plan(fault: str, verb: str, nth: int = 1) -> Plan:
-    return Plan(0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1")
+    return Plan(0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1", origin="point")
 
 
 def creating(*names: str) -> Record:
@@ -51,7 +51,8 @@ def test_time_travel_across_a_recreation_comes_first() -> None:
     key = Key("", "pods", "n", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
     plans = [
-        Plan(0, (InjectionPoint("time-travel", number, span=2),), "--point 1") for number in (2, 3)
+        Plan(0, (InjectionPoint("time-travel", number, span=2),), "--point 1", origin="point")
+        for number in (2, 3)
     ]
     assert PlanQueue(plans, Record(0, changes), lambda run: 0).pop() == plans[1]
 

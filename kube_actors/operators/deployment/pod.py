@@ -44,6 +44,7 @@ class Pod:
         self._instance_count = 0
         is_isolated = stage.servers is not None or "sandbox" in operator.arguments
         private = not deployment.host_network if deployment else is_isolated
+        self.has_private_network = private
         self._stage = evolve(stage, private_network=private)
         self._client = stage.cluster.client.with_timeouts(attempt_s=_RETRY_S, retry_s=_RETRY_S)
         stage.cluster.app.webhook_routers.append(self._route)

@@ -9,15 +9,27 @@ from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.operators.deployment import defined_kinds
-from kube_actors.operators.judge import Work, outside_calls, real_work, unmet_goals, without_probes
+from kube_actors.operators.judge import (
+    Sign,
+    Unmet,
+    Work,
+    outside_calls,
+    real_work,
+    unmet_goals,
+    without_probes,
+)
 from kube_actors.operators.record import NOISE, Record, is_write, key_of, last_error
+from kube_actors.operators.report import describe_unmet
 
 _NOT_FOUND = re.compile(r"""(\w+)(?:\.[\w.-]+)? \\*["']([a-z\d][a-z\d.-]*)\\*["'] not found""")
 _INSTALLATION = re.compile("customresourcedefinitions|.*webhookconfigurations")
 _PROBE = re.compile("(list|watch) customresourcedefinitions")
-_STUCK = re.compile(
-    "is unschedulable|^persistentvolumeclaims .* Pending"
-    "|still fail|does not start|failed permanently|not found"
+_STUCK = (
+    Sign.UNSCHEDULABLE,
+    Sign.NOT_STARTING,
+    Sign.FAILING_HANDLER,
+    Sign.FAILING_REQUEST,
+    Sign.LOGGED_GIVING_UP,
 )
 
 
@@ -106,11 +118,15 @@ class Grade(IntEnum):
 
 
 class Reaction(NamedTuple):
-    """A grade with its evidence, and the part of the run in which it was seen."""
+    """A grade with its evidence, and the part of the run in which it was seen.
+
+    ``complaint`` is the error that the operator or the cluster gave, if any.
+    """
 
     grade: Grade
     text: str
     record: Record
+    complaint: str = ""
 
 
 def work_in(record: Record) -> list[Work]:
@@ -123,27 +139,35 @@ def assess(record: Record) -> Reaction:
     """Grade the part of a run that followed one input."""
     work = work_in(record)
     step = record.moments[-1].step if record.moments else 0
-    problems = [text for text in unmet_goals(record, step) if "it writes nothing" not in text]
+    goals = [unmet for unmet in unmet_goals(record, step) if unmet.sign is not Sign.NO_WRITE]
     violations = [violation.text for violation in record.violations.values()]
     forbidden = [line for line in record.lines if line.code == 403 and line.resource not in NOISE]
     forbidden = [line for line in forbidden if not _PROBE.fullmatch(line.about)]
     denials = [f"`{line.about}` is forbidden to it" for line in forbidden[:1]]
     if work and not work[0].is_status:
-        if stuck := [*violations, *filter(_STUCK.search, problems)]:
-            return Reaction(Grade.STUCK, f"`{work[0].text}`, but {stuck[0]}", record)
+        blocked = list(filter(_is_stuck, goals))
+        if stuck := [*violations, *map(describe_unmet, blocked)]:
+            text = f"`{work[0].text}`, but {stuck[0]}"
+            return Reaction(Grade.STUCK, text, record, blocked[0].message if blocked else "")
         return Reaction(Grade.WORKS, f"real work: `{work[0].text}`", record)
     if violations or any(is_write(line) or not record.wrote for line in forbidden):
-        return Reaction(Grade.FAULTY, [*violations, *denials][0], record)
+        return Reaction(Grade.FAULTY, [*violations, *denials][0], record, "".join(violations[:1]))
     calls = [f"it needs a server ({call})" for call in sorted(outside_calls(record))]
     failed = Grade.UNFINISHED if record.wrote else Grade.FAILS
-    if problems := [*calls[:1], *problems[:1], *denials]:
-        return Reaction(failed, "; ".join(problems[:2]), record)
+    if problems := [*calls[:1], *map(describe_unmet, goals[:1]), *denials]:
+        return Reaction(failed, "; ".join(problems[:2]), record, goals[0].message if goals else "")
     if work:
         return Reaction(Grade.STATUS, f"it writes only a status: `{work[0].text}`", record)
     text = "it does only bookkeeping" if record.wrote else "it writes nothing"
     if error := last_error(without_probes(record.output)):
-        return Reaction(failed, f"{text}, and logs {error.text}", record)
+        return Reaction(failed, f"{text}, and logs {error.text}", record, error.text)
     return Reaction(Grade.IDLE, text, record)
+
+
+def _is_stuck(unmet: Unmet) -> bool:
+    """Check for a sign that a better input may remove, unlike a phase that takes a real server."""
+    is_claim = unmet.key is not None and unmet.key.resource == "persistentvolumeclaims"
+    return unmet.sign in _STUCK or is_claim or "not found" in unmet.message
 
 
 def missing_objects(record: Record, kinds: Sequence[Served]) -> Iterator[Missing]:

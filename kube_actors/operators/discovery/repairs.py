@@ -78,7 +78,7 @@ def repair_input(
         return completed
     absent = list(missing_objects(reaction.record, seen.kinds))
     # An operator also looks for the objects that it is about to create.
-    blamed = [missing for missing in absent if missing.name in reaction.text.partition(": ")[2]]
+    blamed = [missing for missing in absent if missing.name in reaction.complaint]
     added = [
         obj
         for missing in blamed or absent

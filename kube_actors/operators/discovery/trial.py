@@ -23,10 +23,10 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
     work_in,
 )
-from kube_actors.operators.judge import Expectations
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
-from kube_actors.operators.record import INVARIANTS, Key, Record, split_log
+from kube_actors.operators.record import INVARIANTS, Exited, Key, Record, split_log
 from kube_actors.operators.run import START_S, OperatorRun
+from kube_actors.operators.search import Expectations
 
 _CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0
@@ -103,8 +103,8 @@ class Trial(OperatorRun):
 
         await self._await(is_ready, 3 * _IDLE_S, is_over)
         if has_failed():
-            end = next(remark.text for remark in record.remarks if remark.text.startswith("ends"))
-            observer.violate("alive", f"it {end}")
+            end = next(remark for remark in record.remarks if isinstance(remark, Exited))
+            observer.violate("alive", f"it ends: {end.reason}")
         elif not supervisor.has_reached_api:
             observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
         await anyio.lowlevel.checkpoint()
@@ -125,7 +125,9 @@ class Trial(OperatorRun):
                 await self._await(has_worked, self._patience_s(candidate))
         except StepRejected as error:
             self._report(
-                Reaction(Grade.REJECTED, str(error), evolve(self._recent(), log=str(error)))
+                Reaction(
+                    Grade.REJECTED, str(error), evolve(self._recent(), log=str(error)), str(error)
+                )
             )
         else:
             self._report(assess(self._recent()))

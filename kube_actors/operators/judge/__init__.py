@@ -5,10 +5,12 @@ code that makes a run nor that which shows the result.
 """
 
 from kube_actors.operators.judge.causes import Cause
-from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.comparison import Loss, Mask, loss
 from kube_actors.operators.judge.failures import Failure, Trigger, add_finding, index_of_cause
 from kube_actors.operators.judge.goal import (
-    FAILING,
+    Sign,
+    Unmet,
+    lack_of_progress,
     outside_calls,
     unfinished_work,
     unmet_goals,
@@ -16,24 +18,26 @@ from kube_actors.operators.judge.goal import (
     wrote_recently,
 )
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.oracles import Expectations
 from kube_actors.operators.judge.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.judge.work import Work, real_work
 
 __all__ = [
     "Cause",
-    "Expectations",
-    "FAILING",
     "Failure",
+    "Loss",
     "Mask",
     "Names",
     "ORACLE",
+    "Sign",
     "Trigger",
+    "Unmet",
     "Work",
     "add_finding",
     "compare_paths",
     "has_consumed",
     "index_of_cause",
+    "lack_of_progress",
+    "loss",
     "outside_calls",
     "real_work",
     "unfinished_work",

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from attrs import frozen
 
 from kube_actors.faults import Traced
+from kube_actors.invariants import Violation
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
     COUNT,
@@ -20,6 +21,7 @@ from kube_actors.operators.record import (
     LoggedError,
     Record,
     Remark,
+    facts_of,
     is_successful_write,
     is_write,
     logged_errors,
@@ -48,8 +50,8 @@ _SAME_EFFECT = (
     {"api-expire-watch", "api-cut-watch", "kill:master"},  # A watch breaks.
 )
 _KLOG_SOURCE = re.compile(r"E\d{4} \S+ +\d+ (\S+:\d+)\]")
-_PARTICULARS = re.compile(r"/\S+|\w*\d\w*|(, at last:|; its last write:|; another fault-free).*")
-"""The parts of a violation's text that vary between runs with one cause."""
+_PARTICULARS = re.compile(r"/\S+|\w*\d\w*")
+"""Names and numbers, which vary between runs with one cause."""
 
 
 @frozen
@@ -153,10 +155,9 @@ def cause_of(
     exception = "" if invariant in SAFETY else _final_exception(errors)
     course = (faults, record.exited, interrupted, exception, bool(errors))
     if not differences:
-        text = record.violations[invariant].text
-        symptom = _PARTICULARS.sub("", text).strip()
-        secrets = _secrets_logged_with(text, record) if invariant == "no-secret-logged" else ()
-        return Cause(invariant, "", symptom, *course, frozenset(secrets))
+        violation = record.violations[invariant]
+        secrets = frozenset(str(value.secret) for value in facts_of(violation).logged)
+        return Cause(invariant, "", _symptom(violation), *course, secrets)
     key, path, actual, expected = differences[0]
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
@@ -180,11 +181,12 @@ def first_fault_s(record: Record) -> float:
     return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
 
 
-def _secrets_logged_with(violation: str, record: Record) -> list[str]:
-    """Name the Secret that a violation is about, and the others in the same lines of the log."""
-    marker = f"‹{violation.removesuffix(' is in its output')}›"
-    lines = (line for line in record.log.splitlines() if marker in line)
-    return re.findall(r"‹\S+ of secrets (\S+?)›", " ".join((marker, *lines)))
+def _symptom(violation: Violation) -> str:
+    """Return a violation's text without what varies. Users store hashes of it, so it is fixed."""
+    text = violation.text.removesuffix(facts_of(violation).detail)
+    if re.search(r"/\S*$", text):  # The stored hashes include a detail that follows a name.
+        text = violation.text
+    return _PARTICULARS.sub("", text).strip()
 
 
 def _final_exception(errors: Sequence[LoggedError]) -> str:

@@ -18,6 +18,7 @@ from kube_actors.operators.record import (
     Record,
     collapse,
     error_signatures,
+    facts_of,
     logged_errors,
 )
 
@@ -155,9 +156,9 @@ def index_of_cause(findings: Sequence[Failure], finding: Failure) -> int | None:
 
 def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
     """Check for a state that differs by an object which is known never to go."""
-    stuck = (key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp")
+    stuck = [key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp"]
     is_lasting = known.invariant == "finalizers" and not known.faults
-    return is_lasting and any(known.text.startswith(f"{key} ") for key in stuck)
+    return is_lasting and facts_of(known.record.violations["finalizers"]).stuck in stuck
 
 
 def _subject(finding: Failure) -> tuple[object, ...]:

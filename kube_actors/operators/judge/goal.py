@@ -6,10 +6,11 @@ Such an operator ends in the same unfinished state with and without faults, so a
 import re
 import sys
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
+from enum import Enum, auto
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -18,10 +19,10 @@ from kube_actors.faults import Traced
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     NOISE,
+    CleanUpStarted,
     Key,
     LogLine,
     Record,
-    Remark,
     fields_of,
     is_custom,
     is_error,
@@ -31,52 +32,91 @@ from kube_actors.operators.record import (
     last_error,
     readable,
     template_of,
-    truncated,
 )
 
-FAILING = "has a handler that is still failing"
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
 _GOOD_CONDITIONS = ("Ready", "Available", "Reconciled", "Synced")
 _BAD_CONDITIONS = ("Failed", "Degraded", "Stalled", "ReplicaFailure")
 _GAVE_UP = re.compile(r"' failed (permanently|with an exception and will stop)")
 _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError")
-_DIALLED = re.compile(r"(?<=the operator's )(lookup of|connection to) [^\s:]+")
 _INTO_PODS = ("pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "services/proxy")
-_MESSAGE_MAX = 160
+_PORT = re.compile(r":\d+$")
 _OWNERS_MAX = 4
 
-UNREACHABLE = re.compile(
+_UNREACHABLE = re.compile(
     r"connection refused|connect call failed|no such host|network is unreachable|no route to host"
     r"|name or service not known|failure in name resolution|i/o timeout|ECONNREFUSED|ENOTFOUND",
     re.IGNORECASE,
 )
-"""The ways in which the C library, Go, asyncio and Node.js word a failed connection."""
+"""The ways in which the C library, Go, asyncio and Node.js word a failed connection.
+
+They count only towards a warning, and only in a run that cannot count connections itself.
+"""
+_LINE_MAX = 160
 _BURST_S = 0.5
 """Failures that are closer together belong to one attempt."""
-_TEXT_MAX = 160
 
 
-def unmet_goals(record: Record, steps: int) -> list[str]:
-    """Describe what is unfinished at the end of a scenario of so many ``steps``."""
+class Sign(Enum):
+    """A kind of evidence that an operator has not finished its work."""
+
+    FAILING_HANDLER = auto()
+    UNSCHEDULABLE = auto()
+    BAD_CONDITION = auto()
+    NOT_STARTING = auto()
+    BAD_PHASE = auto()
+    FAILING_REQUEST = auto()
+    FAILING_CONNECTION = auto()
+    FORBIDDEN = auto()
+    NO_WRITE = auto()
+    NO_READ = auto()
+    ONLY_BOOKKEEPING = auto()
+    LOGGED_GIVING_UP = auto()
+    LOGGED_LAST = auto()
+    LOGGED_REPEATEDLY = auto()
+
+
+class Unmet(NamedTuple):
+    """One sign of unfinished work.
+
+    Attributes:
+        key: The object that shows it, if one does.
+        subject: The handler, condition, phase, request or server.
+        message: What the operator or the cluster says about it, or a request's status code.
+    """
+
+    sign: Sign
+    key: Key | None = None
+    subject: str = ""
+    message: str = ""
+
+    @property
+    def is_from_log(self) -> bool:
+        """True if only the operator's output shows it. That may raise a doubt, but excuses none."""
+        return self.sign in (Sign.LOGGED_GIVING_UP, Sign.LOGGED_LAST, Sign.LOGGED_REPEATEDLY)
+
+
+def unmet_goals(record: Record, steps: int) -> list[Unmet]:
+    """List what is unfinished at the end of a scenario of so many ``steps``."""
     changed = {change.key for change in record.changes} - _bystanders(record)
     problems = [
-        f"{key} {problem}"
+        problem
         for key, obj in sorted(record.end.items())
         if key in changed
-        for problem in (*_failing_handlers(obj), *_readiness_problems(key, obj))
+        for problem in (*_failing_handlers(key, obj), *_readiness_problems(key, obj))
     ]
     problems += _failing_requests(record, steps)
     if steps and not record.wrote:
-        problems.append("it writes nothing, so there is no final state to compare")
+        problems.append(Unmet(Sign.NO_WRITE))
     after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
     end = next(after_scenario, sys.maxsize)
     lines = [line for line in record.output if line.position <= end]
     if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
-        problems.append(_shorten(permanent_failures[-1].text))
+        problems.append(Unmet(Sign.LOGGED_GIVING_UP, message=permanent_failures[-1].text))
     writes = [at_s for at_s, _, event in record.moments[:end] if is_successful_write(event)]
     lines = without_probes(lines)
     if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
-        problems.append(f"its last action was to log {_shorten(error.text)}")
+        problems.append(Unmet(Sign.LOGGED_LAST, message=error.text))
     return problems
 
 
@@ -85,7 +125,7 @@ def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
     return [line for line in lines if not _PROBE.search(line.text)]
 
 
-def unfinished_work(record: Record, steps: int) -> list[str]:
+def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     """List a run's ``unmet_goals``, its first endless retry, and writes denied at its start.
 
     Retries do not count if all goals are met and every custom object says that it is ready: what
@@ -96,18 +136,32 @@ def unfinished_work(record: Record, steps: int) -> list[str]:
     if problems or not (statuses and all(map(_is_ready, statuses))):
         problems += endless_retries(record, steps)[:1]
     if steps and not problems and not any(real_work(record.moments)):
-        problems.append(_describe_idleness(record))
-    problems += (f"`{request}` is forbidden to it" for request in forbidden_at_start(record))
+        problems.append(_idleness(record))
+    problems += (Unmet(Sign.FORBIDDEN, subject=request) for request in forbidden_at_start(record))
     return list(dict.fromkeys(problems))
 
 
-def _describe_idleness(record: Record) -> str:
-    text = "it writes only bookkeeping, such as finalizers or kopf's annotations"
+def _idleness(record: Record) -> Unmet:
+    """Return the sign of an idle operator, with the first object that it did not find."""
     reads = [
         line for line in record.lines if line.verb == "get" and line.resource not in ("", *NOISE)
     ]
-    absent = [line.about for line in reads if line.code == 404]
-    return f"{text}; `{absent[0]}` finds nothing" if absent else text
+    absent = (line.about for line in reads if line.code == 404)
+    return Unmet(Sign.ONLY_BOOKKEEPING, subject=next(absent, ""))
+
+
+def lack_of_progress(record: Record, changed: Collection[str]) -> Unmet | None:
+    """Find why the operator cannot do its work: it would then survive every fault.
+
+    One that only reads the ``changed`` resources may work elsewhere, and gets a warning.
+    """
+    optional = forbidden_at_start(record)
+    for line in record.lines:
+        if line.code == 403 and line.about not in optional and (is_write(line) or not record.wrote):
+            return Unmet(Sign.FORBIDDEN, subject=line.about)
+    if record.wrote or any(line.resource in changed for line in record.lines):
+        return None
+    return Unmet(Sign.NO_READ)
 
 
 def forbidden_at_start(record: Record) -> list[str]:
@@ -144,11 +198,9 @@ def wrote_recently(record: Record, steps: int) -> bool:
 
 
 def outside_calls(record: Record) -> set[str]:
-    """Describe the operator's attempts to reach a pod or another server, which are not real."""
-    dialled = {match[0] for note in record.remarks if (match := _DIALLED.search(note.text))}
-    if not dialled and (record.refusals or UNREACHABLE.search(record.log)):
-        dialled = {"a connection that fails"}
-    return dialled | {line.resource for line in record.lines if line.resource in _INTO_PODS}
+    """Name the hosts that the operator failed to reach, and its calls into simulated pods."""
+    hosts = {_PORT.sub("", target) for _, target in record.refusals}
+    return hosts | {line.resource for line in record.lines if line.resource in _INTO_PODS}
 
 
 def _bystanders(record: Record) -> set[Key]:
@@ -173,7 +225,7 @@ def _bystanders(record: Record) -> set[Key]:
     }
 
 
-def _failing_handlers(obj: Object) -> Iterator[str]:
+def _failing_handlers(key: Key, obj: Object) -> Iterator[Unmet]:
     """Read the progress that kopf stores, in annotations or the status, for unfinished handlers."""
     stored: dict[str, Any] = {}
     for name, text in (obj["metadata"].get("annotations") or {}).items():
@@ -183,12 +235,12 @@ def _failing_handlers(obj: Object) -> Iterator[str]:
         stored = obj["status"]["kopf"]["progress"] | stored
     for name, progress in stored.items():
         if isinstance(progress, dict) and progress.get("retries") and "success" in progress:
-            message = _shorten(progress.get("message") or "no message")
+            message = str(progress.get("message") or "")
             if not progress["success"]:
-                yield f"{FAILING}, {name}: {message}"
+                yield Unmet(Sign.FAILING_HANDLER, key, name, message)
 
 
-def _readiness_problems(key: Key, obj: Object) -> Iterator[str]:
+def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
     """Yield the first sign that an object is not ready: a condition, a container or its phase.
 
     An object that is being deleted yields nothing.
@@ -205,24 +257,22 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[str]:
             continue
         kind, value = condition.get("type"), condition.get("status")
         if (kind in good and value == "False") or (kind in _BAD_CONDITIONS and value == "True"):
-            reason = _shorten(condition.get("message") or condition.get("reason") or "no reason")
-            yield (
-                f"is unschedulable: {reason}"
-                if kind == "PodScheduled"
-                else f"has {kind}={value}: {reason}"
-            )
+            reason = str(condition.get("message") or condition.get("reason") or "")
+            sign = Sign.UNSCHEDULABLE if kind == "PodScheduled" else Sign.BAD_CONDITION
+            yield Unmet(sign, key, f"{kind}={value}", reason)
             return
     if (key.group, key.resource) == ("", "pods"):
         for container in status.get("containerStatuses", ()):
             if waiting := container.get("state", {}).get("waiting"):
-                yield f"does not start: {_shorten(waiting.get('message') or waiting.get('reason'))}"
+                reason = str(waiting.get("message") or waiting.get("reason") or "")
+                yield Unmet(Sign.NOT_STARTING, key, message=reason)
                 return
     phase = status.get("phase") or status.get("state")
     if str(phase).lower() in _BAD_PHASES:
-        yield f"is still {phase}"
+        yield Unmet(Sign.BAD_PHASE, key, str(phase))
 
 
-def _failing_requests(record: Record, steps: int) -> Iterator[str]:
+def _failing_requests(record: Record, steps: int) -> Iterator[Unmet]:
     """Name the writes that were rejected in the last step, and did not succeed later."""
     requests = [
         moment.what
@@ -232,41 +282,37 @@ def _failing_requests(record: Record, steps: int) -> Iterator[str]:
     last_writes = {line.about: line for line in requests if is_write(line)}
     for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
-            yield f"`{line.about}` still fails with {line.code}"
+            yield Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
 
 
-def _shorten(text: object) -> str:
-    return truncated(" ".join(str(text).split()), _MESSAGE_MAX)
+def endless_retries(record: Record, steps: int) -> list[Unmet]:
+    """List the failures that still recur at the end of the last of so many ``steps``.
 
-
-def endless_retries(record: Record, steps: int) -> list[str]:
-    """Describe the failures that still recur at the end of the last of so many ``steps``."""
+    It takes a run that lingers to tell an endless retry from one that succeeds a little later. A
+    retry may be rarer than that, so a failure also counts if it comes again after a restart.
+    """
     end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
     step_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
-    remarks = {
-        moment.what.text: moment.at_s
-        for moment in record.moments
-        if isinstance(moment.what, Remark)
-    }
-    cleared_s = remarks.get("delete everything", record.lasted_s)
+    clean_ups = (at_s for at_s, _, event in record.moments if isinstance(event, CleanUpStarted))
+    cleared_s = next(clean_ups, record.lasted_s)
     after_restart = set()
     times: dict[str, list[float]] = defaultdict(list)
-    texts: dict[str, str] = {}
+    latest: dict[str, Unmet] = {}
     failures = [
         *_failed_connections(record),
         *_failed_requests(record, steps),
         *_logged_errors(record),
     ]
-    for at_s, text in failures:
-        template = template_of(text)
+    for at_s, unmet in failures:
+        template = template_of(" ".join((unmet.subject, unmet.message)).strip())
         if at_s <= end_s and (not times[template] or at_s > times[template][-1] + _BURST_S):
             times[template].append(at_s)
-            texts[template] = text
+            latest[template] = unmet
         elif end_s < at_s < cleared_s and times[template] and times[template][-1] >= step_s:
             after_restart.add(template)
     return [
-        text
-        for template, text in texts.items()
+        unmet
+        for template, unmet in latest.items()
         if template in after_restart or _is_still_retried(times[template], end_s)
     ]
 
@@ -281,12 +327,12 @@ def _is_still_retried(times_s: list[float], end_s: float) -> bool:
     return end_s - times_s[-1] < factor * max(gaps_s)
 
 
-def _failed_connections(record: Record) -> Iterator[tuple[float, str]]:
+def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
     for at_s, target in record.refusals:
-        yield at_s, f"it keeps failing to connect to {target}"
+        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject=target)
 
 
-def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
+def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:
     """Yield the requests that still fail. A read's 404 counts only if a spec names the object."""
     named_in_specs = {
         value
@@ -308,10 +354,11 @@ def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
             continue
         harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
         if not harmless and (line.code != 404 or is_write(line) or line.name in named_in_specs):
-            yield at_s, f"`{line.about}` still fails with {line.code}"
+            yield at_s, Unmet(Sign.FAILING_REQUEST, None, line.about, str(line.code))
 
 
-def _logged_errors(record: Record) -> Iterator[tuple[float, str]]:
+def _logged_errors(record: Record) -> Iterator[tuple[float, Unmet]]:
     for line in record.output:
-        if is_error(line.text) or UNREACHABLE.search(line.text):
-            yield line.at_s, f"it keeps logging {readable(line.text)[:_TEXT_MAX]}"
+        may_be_refused = not record.counts_refusals and _UNREACHABLE.search(line.text)
+        if may_be_refused or is_error(line.text):
+            yield line.at_s, Unmet(Sign.LOGGED_REPEATEDLY, message=readable(line.text)[:_LINE_MAX])

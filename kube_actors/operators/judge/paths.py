@@ -14,7 +14,7 @@ from kube_actors.operators.record import (
     Change,
     Difference,
     Record,
-    Remark,
+    StepTaken,
     is_annotation,
     is_custom,
     written,
@@ -75,7 +75,7 @@ def has_consumed(changed: Record, direct: Record) -> bool:
     delete_steps = {
         step
         for _, step, event in changed.moments
-        if isinstance(event, Remark) and event.who == "user" and event.text.startswith("delete ")
+        if isinstance(event, StepTaken) and event.is_deletion
     }
     events = (event for _, step, event in changed.moments if step in delete_steps)
     deleted = {event.key for event in events if isinstance(event, Change) and not event.after}

@@ -4,7 +4,7 @@ It reads the user's files, and learns from fault-free records where to inject an
 It judges nothing.
 """
 
-from kube_actors.operators.plan.checks import failure, unknown_name, unknown_resource
+from kube_actors.operators.plan.checks import failure, first_failing, unknown_name, unknown_resource
 from kube_actors.operators.plan.definition import (
     InvalidTest,
     NeedsProcess,
@@ -60,6 +60,7 @@ __all__ = [
     "extended",
     "failure",
     "find_points",
+    "first_failing",
     "has_custom_group",
     "initial_timing",
     "last_change_s",

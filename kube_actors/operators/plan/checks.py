@@ -16,6 +16,16 @@ def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False
     return check_failure(checks, _by_resource(state if checks else {}), skip_unknown=skip_unknown)
 
 
+def first_failing(
+    checks: Sequence[Check], state: State, *, skip_unknown: bool = False
+) -> int | None:
+    """Return the index of the check whose message ``failure`` gives."""
+    for index, check in enumerate(checks):
+        if failure([check], state, skip_unknown=skip_unknown):
+            return index
+    return None
+
+
 def unknown_name(checks: Sequence[Check], state: State) -> str:
     """Describe the first kind, resource or field in the checks that the cluster does not have."""
     return find_unknown_name(checks, _by_resource(state if checks else {}))

@@ -27,7 +27,7 @@ from kube_actors.faults import (
     TimeTravel,
     Traced,
 )
-from kube_actors.operators.record import NOISE, STAND_IN, Change, Record, is_write
+from kube_actors.operators.record import NOISE, STAND_IN, Change, Injected, Record, is_write
 
 
 class OperatorFault(NamedTuple):
@@ -118,11 +118,15 @@ class InjectionPoint:
 
     def describe(self, hit: str) -> str:
         """Describe the fault in one line; ``hit`` is the request, event or step that it hit."""
+        return self.injected(hit).text
+
+    def injected(self, hit: str) -> Injected:
+        """Return the event that records this fault."""
         steps = f"step {self.step}"
         if self.span:
             back = self.fault == "time-travel"
             steps += f" back to {self.step - self.span}" if back else f" to {self.step + self.span}"
-        return f"{self.fault} ({steps}): {FAULTS[self.fault].effect} `{hit}`"
+        return Injected(self.fault, f"({steps}): {FAULTS[self.fault].effect} `{hit}`")
 
 
 def parse_point(text: str) -> InjectionPoint:

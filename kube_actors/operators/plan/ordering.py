@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan.injection_points import InjectionPoint
@@ -56,13 +56,15 @@ Faults = tuple[InjectionPoint, ...]
 class Plan(NamedTuple):
     """A run to make: its seed, its faults, and the command-line options that replay it.
 
-    ``is_repetition`` says that such a run has failed before.
+    ``is_repetition`` says that such a run has failed before. ``origin`` says who chose the faults:
+    the user, the exploration of each point, or the seed.
     """
 
     seed: int
     faults: Faults
     replay: str
     is_repetition: bool = False
+    origin: Literal["user", "point", "seed"] = "user"
 
 
 class Site(NamedTuple):
@@ -217,7 +219,7 @@ class PlanQueue:
     ) -> None:
         self._yields = Yields()
         self._yields.observe(fault_free)
-        explored = [plan for plan in plans if plan.replay.rpartition(" ")[0].endswith("-point")]
+        explored = [plan for plan in plans if plan.origin == "point"]
         sites = sites_of(fault_free, [plan.faults[0] for plan in explored])
         self._sites = dict(zip(explored, sites, strict=True))
         self._turns = {plan: turn(name_of(plan)) for plan in plans}

@@ -72,7 +72,7 @@ def parse_entry(entry: Any) -> Step:
         return step
     if not all((obj.get("metadata") or {}).get("name") for obj in step.applied):
         raise ValueError("a patch needs metadata.name")
-    text = "patch" + step.text.removeprefix("apply")
+    text = f"patch {_names(step.applied)}"
     return Step(text, patched=step.applied, subresource=str(entry.get("subresource") or ""))
 
 
@@ -142,10 +142,13 @@ def _wait_step(text: str) -> Step:
 def apply_step(value: Any) -> Step:
     """Return the step that applies a manifest."""
     objects = objects_of(value)
-    names = (
+    return Step(f"apply {_names(objects)}", objects)
+
+
+def _names(objects: Iterable[Object]) -> str:
+    return ", ".join(
         f"{obj['kind'].lower()}/{(obj.get('metadata') or {}).get('name', '')}" for obj in objects
     )
-    return Step(f"apply {', '.join(names)}", objects)
 
 
 def direct_steps(steps: Sequence[Step]) -> list[Step] | None:

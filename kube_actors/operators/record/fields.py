@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from attrs import frozen
 
-from kube_actors.operators.record.record import Key, State
+from kube_actors.operators.record.events import Key, State
 
 _VALUE_MAX = 200
 COUNT = "(count)"

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from kube_actors.operators.record.record import LogLine
+from kube_actors.operators.record.events import LogLine
 
 _LINES_MAX, _LINE_MAX, _SECRET_LINE_MIN = 20_000, 2000, 8
 _COLOR = re.compile(r"\x1b\[[0-9;]*m")

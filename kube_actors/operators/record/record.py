@@ -13,6 +13,7 @@ from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields, cur
 from kube_actors.api import Object
 from kube_actors.faults import WRITES, Traced
 from kube_actors.invariants import Violation
+from kube_actors.operators.record.events import Change, Exited, Key, LogLine, Moment, Remark, State
 
 INVARIANTS: Mapping[str, str] = {
     "expect": "what is expected comes true once the faults have stopped",
@@ -50,21 +51,6 @@ _TIME = (
 )
 _TIMES = re.compile(_TIME.encode())
 _VOLATILE = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|kube-api-access-\w{5}|" + _TIME)
-
-
-class Key(NamedTuple):
-    """The identity of an API object; ``group`` and ``namespace`` may be empty."""
-
-    group: str
-    resource: str
-    namespace: str
-    name: str
-
-    def __str__(self) -> str:
-        return f"{self.resource} {'/'.join(filter(None, (self.namespace, self.name)))}"
-
-
-State = Mapping[Key, Object]
 
 
 def key_of(line: Traced) -> Key:
@@ -135,48 +121,6 @@ def is_successful_write(event: object) -> bool:
 
 
 @frozen
-class Change:
-    """One change to a stored object; ``before`` is None on creation and ``after`` on deletion."""
-
-    revision: int
-    key: Key
-    before: Object | None
-    after: Object | None
-
-
-@frozen
-class Remark:
-    """An event of a run that is not an API request, such as a restart of the operator.
-
-    ``who`` is ``user``, ``operator`` or ``fault``; or ``note`` for a difference from a real
-    cluster.
-    """
-
-    who: str
-    text: str
-
-
-class Moment(NamedTuple):
-    """One timestamped entry of a run's record: a request or watch event, a change or a remark.
-
-    ``step`` is the scenario's current step: 0 while the operator starts, and n + 1 once all n steps
-    are done.
-    """
-
-    at_s: float
-    step: int
-    what: Traced | Change | Remark
-
-
-class LogLine(NamedTuple):
-    """A line of the operator's output; ``position`` is how many ``Record.moments`` precede it."""
-
-    at_s: float
-    position: int
-    text: str
-
-
-@frozen
 class Timing:
     """How long a run waits for the operator, in seconds on the operator's clock.
 
@@ -202,6 +146,47 @@ class Timing:
     final_wait_s: float = 0.0
 
 
+class SecretValue(NamedTuple):
+    """One value of a Secret, by its key in ``data``."""
+
+    name: str
+    secret: Key
+
+    def __str__(self) -> str:
+        return f"{self.name} of {self.secret}"
+
+
+class Facts(NamedTuple):
+    """What logic needs to know about a violation, so that none reads its text.
+
+    Attributes:
+        detail: The end of the text, if that varies between runs with one cause.
+        stuck: The object whose deletion does not finish.
+        check: The index of the user's check that failed.
+        logged: The value that is in the output, and then the others in the same lines.
+    """
+
+    detail: str = ""
+    stuck: Key | None = None
+    check: int | None = None
+    logged: tuple[SecretValue, ...] = ()
+
+
+NO_FACTS = Facts()
+
+
+@frozen
+class OperatorViolation(Violation):
+    """A violation with its ``facts``."""
+
+    facts: Facts = field(default=NO_FACTS, repr=False)
+
+
+def facts_of(violation: Violation) -> Facts:
+    """Return the facts of a violation; one that a program has made itself has none."""
+    return violation.facts if isinstance(violation, OperatorViolation) else NO_FACTS
+
+
 def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violation]:
     named = {current_word(INVARIANTS, name): violation for name, violation in violations.items()}
     return {
@@ -225,6 +210,7 @@ class Record:
         leaks: The resources of which the operator left objects behind.
         revisions: The object that each resourceVersion was issued for.
         refusals: The time and the target of each connection that the operator failed to make.
+        counts_refusals: Whether ``refusals`` is complete. That takes a network of the run's own.
         supplied: The objects that the setup and the steps applied.
         has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
@@ -243,6 +229,7 @@ class Record:
     leaks: frozenset[str] = field(default=frozenset(), kw_only=True)
     revisions: dict[str, Key] = field(factory=dict, kw_only=True, repr=False)
     refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
+    counts_refusals: bool = field(default=False, kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
@@ -250,10 +237,15 @@ class Record:
     breaches = OldAttribute()
     struck = OldAttribute()
 
-    def violate(self, invariant: str, text: str) -> None:
-        """Record the first violation of ``invariant``, at the time of the last moment."""
+    def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
+        """Record the first violation of ``invariant``, at the time of the last moment.
+
+        Its text is ``text``, followed by ``facts.detail``.
+        """
         at_s, step = self.moments[-1][:2] if self.moments else (0.0, 0)
-        violation = Violation(invariant, text, at_s, step, faults=tuple(self.injected))
+        violation = OperatorViolation(
+            invariant, text + facts.detail, at_s, step, faults=tuple(self.injected), facts=facts
+        )
         self.violations.setdefault(invariant, violation)
 
     @property
@@ -297,7 +289,7 @@ class Record:
     @property
     def exited(self) -> bool:
         """Whether the operator ever ended without being killed."""
-        return any(each.who == "operator" and each.text.startswith("ends") for each in self.remarks)
+        return any(isinstance(remark, Exited) for remark in self.remarks)
 
     @property
     def digest(self) -> str:

@@ -14,15 +14,27 @@ from kube_actors.operators.report.verdict import (
     Verdict,
     abbreviate,
 )
+from kube_actors.operators.report.wording import (
+    ONLY_THIS_SCHEDULE,
+    describe_goals,
+    describe_loss,
+    describe_race,
+    describe_unmet,
+)
 
 __all__ = [
     "Diagnosis",
+    "ONLY_THIS_SCHEDULE",
     "OperatorBroken",
     "RunResult",
     "Verdict",
     "abbreviate",
     "changed_fields",
+    "describe_goals",
+    "describe_loss",
+    "describe_race",
     "describe_start_failure",
+    "describe_unmet",
     "junit_xml",
     "operator_name",
     "regression_tests",

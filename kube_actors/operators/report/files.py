@@ -31,6 +31,7 @@ from kube_actors.operators.record import (
     Difference,
     LogLine,
     Remark,
+    StepTaken,
     is_write,
     readable,
 )
@@ -247,7 +248,7 @@ def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
             and "‹" in event.text
         ):
             return number
-        if isinstance(event, Remark) and finding.differences and finding.steps.endswith(event.text):
+        if isinstance(event, StepTaken) and finding.differences:
             return number
     return len(entries) - _AFTER
 

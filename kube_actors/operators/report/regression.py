@@ -50,12 +50,12 @@ def regression_tests(
 def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
     """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
     seed = finding.record.seed
+    points = list(map(str, finding.faults or finding.revealed_by))
     if finding.scenario:
-        points = finding.replay.partition("--inject ")[2].split()[:1]
         faults = f"inject={_literal(points)}" if points else "with_faults=False"
         arguments = [f"scenarios={_literal(finding.scenario)}", faults]
-    elif injected := finding.faults or finding.revealed_by:
-        arguments = [f"inject={_literal(list(map(str, injected)))}", f"seeds=[{seed}]"]
+    elif points:
+        arguments = [f"inject={_literal(points)}", f"seeds=[{seed}]"]
     else:
         arguments = [f"seeds=[{seed}]" if finding.run else "seeds=0"]
     warning = not finding.faults and finding.invariant in WARNINGS

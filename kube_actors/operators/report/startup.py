@@ -2,9 +2,12 @@
 
 import re
 
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import Exited, Record, UnmatchedCall
 
 _LINES_MAX, _LINE_MAX = 12, 240
+_STAND_INS = (
+    "it calls a server outside the cluster: --save-stand-ins FILE writes responses to fill in"
+)
 _REMEDIES = (
     (
         r"No module named|ImportError|PackageNotFoundError",
@@ -29,10 +32,7 @@ _REMEDIES = (
         r"(?i)No such file or directory",
         "mount the file through --from, or give it with --copy or --certificate",
     ),
-    (
-        r"(?i)simulated world|operator's (lookup|connection)|no stand-in|dial tcp|no such host",
-        "it calls a server outside the cluster: --save-stand-ins FILE writes responses to fill in",
-    ),
+    (r"(?i)simulated world|dial tcp|no such host", _STAND_INS),
 )
 
 
@@ -48,11 +48,14 @@ def describe_start_failure(record: Record) -> str:
 
 
 def _remedy(record: Record, cause: str, output: str) -> str:
-    """Suggest a fix, from a known error message or else from the last 403 or 404 response."""
-    for evidence in (cause, output, "\n".join(remark.text for remark in record.remarks)):
+    """Suggest a fix, from a known error message, a failed call or the last 403 or 404."""
+    exits = (remark.reason for remark in record.remarks if isinstance(remark, Exited))
+    for evidence in (cause, output, "\n".join(exits)):
         for pattern, remedy in _REMEDIES:
             if re.search(pattern, evidence):
                 return remedy
+    if record.refusals or any(isinstance(remark, UnmatchedCall) for remark in record.remarks):
+        return _STAND_INS
     for line in reversed(record.lines):
         if line.code == 403:
             return f"`{line.about}` is forbidden to it: add a role with --setup"

@@ -7,9 +7,11 @@ from kube_actors.campaign import Recording
 from kube_actors.faults import Traced
 from kube_actors.operators.record import (
     Change,
+    Injected,
     LogLine,
     Record,
     Remark,
+    Started,
     differing,
     fields_of,
     key_of,
@@ -18,7 +20,6 @@ from kube_actors.operators.record import (
     written,
 )
 
-_KINDS = {"starts": "restart", "is": "crash", "ends:": "crash"}
 _FIELDS_MAX = 12
 
 
@@ -72,10 +73,11 @@ def recording_of(record: Record, divergence: Change | None = None) -> Recording:
             recording.event(number, at_s, "store", "commit", str(event.key), index=event.revision)
             kind = "divergence" if event == divergence else "object"
             recording.event(number, at_s, "store", kind, f"{event.key}: {_summary(event)}")
-        elif event.who == "fault":
-            recording.window("operator", at_s, at_s, *event.text.split(" ", 1))
+        elif isinstance(event, Injected):
+            recording.window("operator", at_s, at_s, event.fault, event.detail)
         elif event.who == "operator":
-            recording.event(number, at_s, "operator", _KINDS[event.text.split()[0]], event.text)
+            kind = "restart" if isinstance(event, Started) else "crash"
+            recording.event(number, at_s, "operator", kind, event.text)
         else:
             recording.event(number, at_s, "user", "note", event.text)
     for invariant, violation in record.violations.items():

@@ -10,11 +10,21 @@ from kube_actors.campaign import Finding
 from kube_actors.faults import Evidence
 from kube_actors.operators.judge import Failure, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import COUNT, INVARIANTS, Record, Remark, Timing, written
+from kube_actors.operators.record import (
+    COUNT,
+    INVARIANTS,
+    CleanUpStarted,
+    Exited,
+    Record,
+    Remark,
+    RestartRequested,
+    StepTaken,
+    Timing,
+    written,
+)
 from kube_actors.serialization import printable
 
 _LISTED_MAX = 4
-_RESTART, _CLEAN_UP = "restart the operator", "delete everything"
 _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
 """The invariants that are still checked once the test has restarted the operator."""
 _NOTHING_HAPPENED = (
@@ -45,14 +55,10 @@ class Diagnosis(Failure):
     @property
     def steps(self) -> str:
         """The user's steps in one line."""
-        remarks = (
-            moment.what
-            for moment in self.record.moments
-            if moment.step and isinstance(moment.what, Remark)
-        )
-        final = (_RESTART, _CLEAN_UP)
         return "; ".join(
-            remark.text for remark in remarks if remark.who == "user" and remark.text not in final
+            event.text
+            for _, step, event in self.record.moments
+            if step and isinstance(event, StepTaken)
         )
 
     @property
@@ -65,14 +71,14 @@ class Diagnosis(Failure):
             if isinstance(what, Remark) and step <= violation.step
         ]
         lines = self.record.injected
-        if Remark("user", _RESTART) in remarks and self.invariant in _AFTER_RESTART:
-            deleted = self.invariant != "idempotent" and Remark("user", _CLEAN_UP) in remarks
+        if RestartRequested() in remarks and self.invariant in _AFTER_RESTART:
+            deleted = self.invariant != "idempotent" and CleanUpStarted() in remarks
             then = ", then deleted the steps' objects" if deleted else ""
             lines.append(f"after the last step, the test killed and restarted the operator{then}")
         lines = lines or ["it takes no fault at all"]
-        exits = [each for each in remarks if each.who == "operator" and each.text[:5] == "ends:"]
+        exits = [each for each in remarks if isinstance(each, Exited)]
         if exits and self.invariant != "alive":
-            lines.append(f"the operator exited, and was restarted:{exits[0].text[5:300]}")
+            lines.append(f"the operator exited, and was restarted: {exits[0].reason[:300]}")
         return lines
 
     def to_finding(self) -> Finding:

@@ -155,4 +155,4 @@ class Injector:
     def _record_injection(self, point: InjectionPoint, hit: str) -> None:
         self.happened.add(self._faults.index(point))
         self._supervisor.tolerated_exits += _EXITS_EXCUSED_PER_FAULT
-        self._observer.remark("fault", point.describe(hit))
+        self._observer.remark(point.injected(hit))

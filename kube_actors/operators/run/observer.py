@@ -16,16 +16,21 @@ from kube_actors.actor import ActorError
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
 from kube_actors.faults import EVENTS, Traced
-from kube_actors.operators.plan import OperatorTest, failure
+from kube_actors.operators.plan import OperatorTest, failure, first_failing
 from kube_actors.operators.record import (
+    NO_FACTS,
     NOISE,
     WARNINGS,
     Change,
+    Facts,
     Key,
     Moment,
+    OperatorViolation,
     Record,
     Remark,
+    SecretValue,
     is_write,
+    redact_remark,
     redact_secret,
 )
 from kube_actors.operators.runners import Output
@@ -65,7 +70,7 @@ class Observer:
         self.objects: dict[Key, Object] = {}
         self.state: dict[Key, Object] = {}
         self.supplied = record.supplied
-        self.secrets: dict[str, str] = {}
+        self.secrets: dict[str, SecretValue] = {}
         self.revision = 1
         self.step = -1
         self.changes = 0
@@ -103,24 +108,24 @@ class Observer:
         self._next_moment = self._next_moment or anyio.Event()
         return self._next_moment
 
-    def violate(self, invariant: str, text: str) -> None:
+    def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
         """Record a violation, and end the scenario unless it is only a warning.
 
         Does nothing if ``text`` is empty or the test has disabled ``invariant``.
         """
         if text and invariant not in self._test.without:
             if self._record.violations.keys() <= set(WARNINGS):
-                self._record.violate(invariant, text)
+                self._record.violate(invariant, text, facts)
             if invariant not in WARNINGS:
                 self.scenario.cancel()
 
-    def remark(self, who: str, text: str) -> None:
-        """Record an event outside the API, such as a restart; ``who`` is its source."""
-        self._add_moment(Remark(who, text), is_activity=True)
+    def remark(self, remark: Remark) -> None:
+        """Record an event outside the API, such as a restart. A note is no activity."""
+        self._add_moment(remark, is_activity=remark.who != "note")
 
     def note(self, text: str) -> None:
         """Record a way in which this run differs from one on a real cluster."""
-        self._add_moment(Remark("note", text), is_activity=False)
+        self.remark(Remark("note", text))
 
     def refused(self, target: str) -> None:
         """Record that the operator failed to connect to ``target``."""
@@ -153,16 +158,16 @@ class Observer:
             elif failed and times >= _WRITES_MAX // 10:
                 self.heal_faults()
 
-    def on_not_quiescent(self, text: str) -> None:
+    def on_not_quiescent(self, text: str, detail: str = "") -> None:
         """Handle an operator that does not stop sending requests.
 
         Retrying is correct while a fault lasts, so active faults are healed. If there are none,
-        ``text`` is reported as a violation of ``quiescence``.
+        ``text`` and ``detail`` are reported as a violation of ``quiescence``.
         """
         if self.heal_faults():
             self._request_counts.clear()
         else:
-            self.violate("quiescence", text)
+            self.violate("quiescence", text, Facts(detail))
 
     async def follow(self, store: Store) -> None:
         """Watch the store and record every change until cancelled, reconnecting if masters die."""
@@ -220,13 +225,19 @@ class Observer:
                 Change(kv.mod_revision, key, before, self.state.get(key)), is_activity=True
             )
             if self.step <= len(self._test.steps):
-                self.violate("always", failure(self._test.always, self.objects, skip_unknown=True))
+                self._check_always()
+
+    def _check_always(self) -> None:
+        checks = self._test.always
+        if text := failure(checks, self.objects, skip_unknown=True):
+            index = first_failing(checks, self.objects, skip_unknown=True)
+            self.violate("always", text, Facts(check=index))
 
     def _redact(self, key: Key, secret: Object) -> Object:
         for name, value in (secret.get("data") or {}).items():
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN and not _NON_SECRET_KEY.search(name):
-                self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
+                self.secrets[plain] = self.secrets[value] = SecretValue(name, key)
         return redact_secret(secret, self._test.given, self._record.revisions)
 
     def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
@@ -256,17 +267,18 @@ def lock_duration_s(obj: Object) -> float:
 def redact(record: Record, secret: str, replacement: str) -> None:
     """Replace a secret in a record's log, violations and remarks."""
     record.log = record.log.replace(secret, replacement)
-    record.violations = {
-        name: evolve(violation, text=violation.text.replace(secret, replacement))
-        for name, violation in record.violations.items()
-    }
-    moments = []
-    for moment in record.moments:
-        if isinstance(moment.what, Remark):
-            text = moment.what.text.replace(secret, replacement)
-            moment = moment._replace(what=evolve(moment.what, text=text))
-        moments.append(moment)
-    record.moments = moments
+    for name, violation in record.violations.items():
+        violation = evolve(violation, text=violation.text.replace(secret, replacement))
+        if isinstance(violation, OperatorViolation):
+            detail = violation.facts.detail.replace(secret, replacement)
+            violation = evolve(violation, facts=violation.facts._replace(detail=detail))
+        record.violations[name] = violation
+    record.moments = [
+        moment._replace(what=redact_remark(moment.what, secret, replacement))
+        if isinstance(moment.what, Remark)
+        else moment
+        for moment in record.moments
+    ]
 
 
 class TimedOutput(Output):

@@ -26,15 +26,22 @@ from kube_actors.operators.plan import (
     OperatorTest,
     Step,
     failure,
+    first_failing,
     initial_timing,
     unknown_name,
 )
 from kube_actors.operators.record import (
+    NO_FACTS,
     VOLUME_FILES,
     Change,
+    CleanUpStarted,
+    Facts,
     Key,
+    NamespacesDenied,
     Record,
+    RestartRequested,
     State,
+    StepTaken,
     Timing,
     is_write,
     key_of,
@@ -232,6 +239,7 @@ class OperatorRun(ClusterRun[Record]):
         stage = evolve(
             stage,
             refused=observer.refused,
+            remark=observer.remark,
             next_change=observer.next_change,
             account=account,
             servers=self._servers(namespace),
@@ -306,27 +314,38 @@ class OperatorRun(ClusterRun[Record]):
 
     def outcome(self) -> Record:
         """Check the operator's output for secrets, and redact them throughout the record."""
-        record = self.record
+        record, test, secrets = self.record, self._test, self._observer.secrets
         record.log = self._output.getvalue().decode(errors="replace")
-        redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
+        redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
-        for secret, key in self._observer.secrets.items():
-            is_new = key.partition(" ")[0] not in self._test.logged_keys
-            if is_new and secret in record.log and "no-secret-logged" not in self._test.without:
-                record.violate("no-secret-logged", f"{key} is in its output")
+        record.counts_refusals = not self.real_time or (
+            bool(self._pod and self._pod.has_private_network)
+            and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
+        )
+        for secret, value in secrets.items():
+            is_new = value.name not in test.logged_keys
+            if is_new and secret in record.log and "no-secret-logged" not in test.without:
+                lines = "\n".join(line for line in record.log.splitlines() if secret in line)
+                beside = (
+                    other
+                    for text, other in secrets.items()
+                    if text in lines or redactions[text] in lines
+                )
+                facts = Facts(logged=tuple(dict.fromkeys((value, *beside))))
+                record.violate("no-secret-logged", f"{value} is in its output", facts)
             redact(record, secret, redactions[secret])
         return record
 
     async def _run_step(self, step: Step) -> None:
         """Arm the next step's faults, take the step, and wait for the operator's reaction."""
         observer, injector = self._observer, self._injector
-        if self._describe_stuck_deletion():
+        if self._stuck_deletion():
             # Like kubectl, the user waits for a deletion to finish.
             observer.heal_faults()
             await self._await_invariants(finalizers=self._describe_stuck_deletion)
         observer.step += 1
         self._before_step(observer.step)
-        observer.remark("user", step.text)
+        observer.remark(StepTaken(step.text, is_deletion=bool(step.deleted)))
         injector.begin(step.text)
         began_s = observer.elapsed_s
         await self._user.take(step)
@@ -381,7 +400,7 @@ class OperatorRun(ClusterRun[Record]):
             observer.violate("no-loss", self._oracles.loss(self.record, test))
         elif self._is_first_run and "idempotent" not in test.without:
             differs = self._comparison(self._oracles.expecting(self.record))
-            observer.remark("user", "restart the operator")
+            observer.remark(RestartRequested())
             self._supervisor.kill()
             await self._await_invariants(idempotent=differs)
         await anyio.lowlevel.checkpoint()
@@ -408,7 +427,7 @@ class OperatorRun(ClusterRun[Record]):
 
         # The objects that a function step created are unknown, and so cannot be deleted.
         if self._user.applied and not any(step.done for step in self._test.steps):
-            self._observer.remark("user", "delete everything")
+            self._observer.remark(CleanUpStarted())
             await self._user.delete_applied(initial_keys)
             self._waiter.awaits_polls = False  # The invariants say when all is gone.
             await self._await_invariants(
@@ -425,14 +444,26 @@ class OperatorRun(ClusterRun[Record]):
 
         return lambda: difference(self._observer.changes)
 
+    def _stuck_deletion(self) -> Key | None:
+        state = self._observer.state
+        remaining = sorted(self._user.deleted & state.keys())
+        return next(
+            (key for key in remaining if "deletionTimestamp" in state[key]["metadata"]), None
+        )
+
     def _describe_stuck_deletion(self) -> str:
-        for key in sorted(self._user.deleted & self._observer.state.keys()):
-            metadata = self._observer.state[key]["metadata"]
-            if "deletionTimestamp" in metadata:
-                return f"{key} does not go: its finalizers are {metadata.get('finalizers', [])}"
-        return ""
+        if (key := self._stuck_deletion()) is None:
+            return ""
+        finalizers = self._observer.state[key]["metadata"].get("finalizers", [])
+        return f"{key} does not go: its finalizers are {finalizers}"
 
     async def _await_invariants(self, **invariants: Callable[[], str]) -> None:
         if violation := await self._waiter.until(**invariants):
-            self._observer.violate(*violation)
+            invariant, text = violation
+            facts = NO_FACTS
+            if invariant == "finalizers":
+                facts = Facts(stuck=self._stuck_deletion())
+            elif invariant == "expect":
+                facts = Facts(check=first_failing(self._test.expect, self._observer.objects))
+            self._observer.violate(invariant, text, facts)
             await anyio.lowlevel.checkpoint()

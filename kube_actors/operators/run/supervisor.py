@@ -4,6 +4,7 @@ import anyio
 
 from kube_actors.faults import Traced
 from kube_actors.operators.deployment import Pod
+from kube_actors.operators.record import Exited, Facts, Killed, Started
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.runners import OperatorInstance
 
@@ -47,7 +48,7 @@ class Supervisor:
         self._instance = None
         if instance is not None:
             instance.kill()
-            self._observer.remark("operator", "is killed")
+            self._observer.remark(Killed())
 
     async def run(self) -> None:
         """Start and restart the operator until cancelled; a crash loop violates ``alive``."""
@@ -56,14 +57,14 @@ class Supervisor:
             if not self.downtime_faults:
                 self._instance = self._pod.life()
                 self.has_reached_api = False
-                self._observer.remark("operator", "starts")
+                self._observer.remark(Started())
                 reason = await self._instance.run()
                 if self._instance:
                     self._instance = None
                     exits = exits + 1
-                    self._observer.remark("operator", f"ends: {reason}")
+                    self._observer.remark(Exited(reason))
                 if exits >= _EXITS_MAX + self.tolerated_exits:
                     self._observer.violate(
-                        "alive", f"it has ended {exits} times, at last: {reason}"
+                        "alive", f"it has ended {exits} times", Facts(f", at last: {reason}")
                     )
             await anyio.sleep(_RESTART_S)

@@ -260,7 +260,7 @@ class Waiter:
                 last_write = [line.about for line in self._record.lines if is_write(line)][-1:]
                 if not self._may_keep_retrying():
                     observer.on_not_quiescent(
-                        f"there is no end of changes; its last write: {last_write}"
+                        "there is no end of changes", f"; its last write: {last_write}"
                     )
                 break
 

@@ -7,12 +7,25 @@ import attrs
 
 from kube_actors.faults import Traced
 from kube_actors.invariants import Violation
-from kube_actors.operators.record import Change, Key, LogLine, Moment, Record, Remark, Timing
+from kube_actors.operators.record import (
+    REMARKS,
+    Change,
+    Facts,
+    Key,
+    LogLine,
+    Moment,
+    OperatorViolation,
+    Record,
+    Remark,
+    SecretValue,
+    Timing,
+)
 
 _TAG = "\0type"
-_CLASSES = (Change, Key, LogLine, Moment, Record, Remark, Timing, Traced, Violation)
+_TUPLES = (Facts, Key, LogLine, Moment, SecretValue)
+_CLASSES = (Change, OperatorViolation, Record, Remark, *REMARKS, Timing, Traced, Violation)
 _TYPES: Mapping[str, Callable[..., Any]] = {
-    cls.__name__: cls for cls in (*_CLASSES, dict, frozenset, set, tuple)
+    cls.__name__: cls for cls in (*_TUPLES, *_CLASSES, dict, frozenset, set, tuple)
 }
 
 
@@ -25,12 +38,12 @@ def encode(value: Any) -> Any:
         if all(isinstance(name, str) and name != _TAG for name in value):
             return {name: encode(item) for name, item in value.items()}
         content = list(value.items())
-    elif isinstance(value, Key | LogLine | Moment):
+    elif isinstance(value, _TUPLES):
         content = value._asdict()
     elif isinstance(value, tuple | set | frozenset):
         content = list(value)
     elif type(value) in _CLASSES:
-        content = attrs.asdict(value, recurse=False)
+        content = attrs.asdict(value, recurse=False, filter=lambda field, _: field.init)
     else:
         return value
     return {_TAG: type(value).__name__, "content": encode(content)}

@@ -6,7 +6,6 @@ $KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
 
 from kube_actors.operators.runners.command import Command
 from kube_actors.operators.runners.loops import ForkableLoop
-from kube_actors.operators.runners.namespaces import NO_NAMESPACES
 from kube_actors.operators.runners.program import Program, runs_directory
 from kube_actors.operators.runners.protocol import (
     Operator,
@@ -23,7 +22,6 @@ from kube_actors.operators.runners.servers import Servers
 __all__ = [
     "runs_directory",
     "has_sandbox",
-    "NO_NAMESPACES",
     "Command",
     "ForkableLoop",
     "Operator",

@@ -8,6 +8,7 @@ import sys
 import traceback
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import Any
 from unittest import mock
 
 from kube_actors.campaign import describe_exception
@@ -16,6 +17,29 @@ from kube_actors.operators.runners.protocol import Output, Stage, environment_wi
 from kube_actors.simulation.in_process import GuestLoop
 
 Main = Callable[[], Awaitable[object]]
+
+
+class _Loop(GuestLoop):
+    """Reports the lookups and connections that fail, as the runner of a process does."""
+
+    def __init__(self, network: OperatorNetwork, stage: Stage) -> None:
+        super().__init__(network.host, stage.note)
+        self._refused = stage.refused
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        try:
+            return await super().getaddrinfo(host, port, **options)
+        except OSError:
+            self._refused(host.decode() if isinstance(host, bytes) else str(host))
+            raise
+
+    async def sock_connect(self, sock: Any, address: Any) -> None:
+        try:
+            await super().sock_connect(sock, address)
+        except OSError:
+            if not self.cut_off:
+                self._refused(f"{address[0]}:{address[1]}")
+            raise
 
 
 class FunctionInstance:
@@ -31,7 +55,7 @@ class FunctionInstance:
         self._env = env
         self._stage = stage
         self._ended = asyncio.Event()
-        self._loop = GuestLoop(network.host, stage.note)
+        self._loop = _Loop(network, stage)
         self._exit_reason = "it has exited"
 
     async def run(self) -> str:

@@ -15,13 +15,13 @@ from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
 from kube_actors.node.runtimes import process
+from kube_actors.operators.record import NamespacesDenied
 from kube_actors.operators.runners.network import API_NAMES
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 from kube_actors.outbound import connect_socket, connect_tcp
 
-NO_NAMESPACES = "the pod's files are not mounted, for lack of namespaces"
 _SCRIPT = Path(__file__).with_stem("namespace_init")
 _LOOPBACK, _SERVICE_IP = "127.0.0.1", "127.96.0.1"
 
@@ -89,7 +89,7 @@ class Namespaces:
         control = self._sockets.enter_context(await _accept(self._listener))
         status, listeners = await _receive(control)
         if status not in ("ok", ""):
-            self._stage.note(f"{NO_NAMESPACES}: {status}")
+            self._stage.remark(NamespacesDenied(status))
         if not listeners:
             if self._stage.servers and status:
                 self._stage.note("without its own network, it reaches no HTTP stand-in or operand")

@@ -18,6 +18,7 @@ from attrs import field, frozen
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
 from kube_actors.cluster import Cluster
+from kube_actors.operators.record import Remark
 from kube_actors.operators.runners.servers import Servers
 from kube_actors.serialization import ANY_FILE, write_output
 
@@ -92,6 +93,8 @@ class Stage:
     """True if the operator may listen there, which leaves no room for kubernetes.default."""
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
+    remark: Callable[[Remark], None] = field(default=lambda remark: None, kw_only=True)
+    """Records an event."""
     next_change: Callable[..., anyio.Event] | None = field(default=None, kw_only=True)
     """Returns an event for the next change of an object of the resources that it is given."""
     servers: Servers | None = field(default=None, kw_only=True)

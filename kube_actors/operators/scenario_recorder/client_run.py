@@ -16,12 +16,12 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
-from kube_actors.operators.judge import Expectations
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.scenario_recorder.credentials import confine_to, keep_client_files
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
+from kube_actors.operators.search import Expectations
 from kube_actors.store.messages import Watch
 
 _LINGER_S = 2.0

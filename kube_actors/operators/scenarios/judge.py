@@ -52,6 +52,8 @@ class Judge:
             located = evolve(
                 located, reference=finding.reference or self.references[name].fault_free
             )
+            if not (located.faults or located.revealed_by):
+                located = evolve(located, revealed_by=faults)
             indexes.append(add_finding(verdict.findings, located))
         if any(finding.faults for finding in findings):
             verdict.broken += 1

@@ -10,9 +10,10 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.operators.judge import (
-    FAILING,
     ORACLE,
     Mask,
+    Sign,
+    Unmet,
     compare_paths,
     has_consumed,
     index_of_cause,
@@ -22,7 +23,7 @@ from kube_actors.operators.judge import (
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
 from kube_actors.operators.record import WARNINGS, Change, Difference, Record, is_custom, reactions
-from kube_actors.operators.report import Diagnosis
+from kube_actors.operators.report import Diagnosis, describe_unmet
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, run_once
 
@@ -167,7 +168,9 @@ class Prober:
         """Say why a confirmed difference from direct creation may be no bug, or return ""."""
         if calls := outside_calls(finding.record) - outside_calls(direct):
             return f"the update may need a real server: {', '.join(sorted(calls))}"
-        if FAILING in finding.text and not wrote_recently(finding.record, len(scenario.steps)):
+        stuck = None if finding.differences else _stuck(scenario, finding.record, direct)
+        is_handler = stuck is not None and stuck.sign is Sign.FAILING_HANDLER
+        if is_handler and not wrote_recently(finding.record, len(scenario.steps)):
             return "it is not retried, so this may be only kopf's record of an undone change"
         if not self._is_offline and self._ignores_updates(scenario, finding.record):
             return "it ignores most updates, which may be intended"
@@ -269,8 +272,7 @@ class Prober:
         if _specs(changed, applied) != _specs(direct, applied):
             return None, None  # A webhook or the operator has filled in fields, which then stayed.
         errors, doubtful = compare_paths(changed, direct, mask)
-        unmet = unmet_goals(changed, len(scenario.steps))
-        stuck = unmet[0] if unmet and not unmet_goals(direct, len(scenario.direct)) else ""
+        stuck = _stuck(scenario, changed, direct)
 
         def finding(differences: Sequence[Difference], text: str = "") -> Diagnosis:
             record = evolve(changed, violations={})
@@ -279,9 +281,19 @@ class Prober:
 
         if errors:
             return finding([*errors, *doubtful]), None
-        if stuck and not stuck.startswith("its last action") and not has_consumed(changed, direct):
-            return finding((), f"{stuck}, unlike after direct creation"), None
+        if stuck and not has_consumed(changed, direct):
+            return finding((), f"{describe_unmet(stuck)}, unlike after direct creation"), None
         return None, finding(doubtful) if doubtful else None
+
+
+def _stuck(scenario: Scenario, changed: Record, direct: Record) -> Unmet | None:
+    """Return a goal that the run with updates misses, although direct creation meets all."""
+    also_direct = unmet_goals(direct, len(scenario.direct))
+    if not all(unmet.is_from_log for unmet in also_direct):
+        return None
+    excluded = {Sign.LOGGED_LAST, *(unmet.sign for unmet in also_direct)}
+    goals = unmet_goals(changed, len(scenario.steps))
+    return next((unmet for unmet in goals if unmet.sign not in excluded), None)
 
 
 def _with_doubt(finding: Diagnosis, doubt: str) -> Diagnosis:

@@ -15,12 +15,18 @@ from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.search.confirmation import Attempt
 from kube_actors.operators.search.exploration import Progress, confirm, default_jobs, search
-from kube_actors.operators.search.single_run import check_start, draft_stand_ins, run_once
+from kube_actors.operators.search.single_run import (
+    Expectations,
+    check_start,
+    draft_stand_ins,
+    run_once,
+)
 
 __all__ = [
     "Attempt",
     "Baseline",
     "Checkpoints",
+    "Expectations",
     "Progress",
     "SEED",
     "add_accepted",

@@ -7,7 +7,6 @@ race, which is reported and then masked too, so that no fault is blamed for it.
 """
 
 import re
-from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from copy import copy
@@ -43,6 +42,7 @@ from kube_actors.operators.record import (
     WARNINGS,
     Difference,
     Key,
+    OperatorViolation,
     Record,
     Timing,
     failures,
@@ -52,13 +52,19 @@ from kube_actors.operators.record import (
     is_write,
     written,
 )
-from kube_actors.operators.report import Diagnosis, Verdict
+from kube_actors.operators.report import (
+    ONLY_THIS_SCHEDULE,
+    Diagnosis,
+    Verdict,
+    describe_goals,
+    describe_race,
+)
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
 from kube_actors.operators.search.single_run import run_once
 
 _PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
-_GOALS_MAX, _RELAXATIONS_MAX = 3, 8
+_RELAXATIONS_MAX = 8
 Field = tuple[Key, str]
 
 
@@ -188,8 +194,7 @@ class Baseline:
         self._timing = learn_timing(test, first, verdict.mask.matters)
         goals = unfinished_work(first, len(test.steps))
         if goals and "goal" not in test.without:
-            more = f"; and {len(goals) - _GOALS_MAX} more" if len(goals) > _GOALS_MAX else ""
-            verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
+            verdict.warnings.append(_finding("goal", describe_goals(goals), first))
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
@@ -369,10 +374,8 @@ class Baseline:
         for name in record.violations:
             diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
             if all(finding.invariant != name for finding in diagnoses):
-                text = record.violations[name].text
-                if record is not self._runs[0] and name not in WARNINGS:
-                    text += "; another fault-free schedule passed, so this is a race"
-                diagnoses.append(_finding(name, text, record))
+                is_race = record is not self._runs[0] and name not in WARNINGS
+                diagnoses.append(Diagnosis(name, (), _as_race(record, name) if is_race else record))
 
     def _compare(self, runs: list[Record]) -> None:
         """Mask the fields that vary between the passing runs, and report those that are races."""
@@ -414,11 +417,7 @@ class Baseline:
         if not differences or not (repeated or real_time):
             return
         key, path, *_ = differences[0]
-        counts = Counter(racy[key, path]).most_common()
-        outcomes = ", ".join(f"{value or 'absent'} in {count}" for value, count in counts)
-        text = (
-            f"{key}: {'the count' if path == COUNT else path} is {outcomes} of the fault-free runs"
-        )
+        text = describe_race(key, path, racy[key, path])
         race = partial(evolve, _finding("race", text, record), differences=tuple(differences))
         diagnoses = self.verdict.findings if repeated else self.verdict.warnings
         divergence = self.verdict.mask.divergence(record, expected, differences)
@@ -461,6 +460,16 @@ def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
     record.violate(invariant, text)
     record.violations[invariant] = evolve(record.violations[invariant], text=text)
     return Diagnosis(invariant, (), record)
+
+
+def _as_race(record: Record, invariant: str) -> Record:
+    """Return a run whose violation says that it depends on the schedule."""
+    violation = record.violations[invariant]
+    violation = evolve(violation, text=violation.text + ONLY_THIS_SCHEDULE)
+    if isinstance(violation, OperatorViolation):
+        facts = violation.facts._replace(detail=violation.facts.detail + ONLY_THIS_SCHEDULE)
+        violation = evolve(violation, facts=facts)
+    return evolve(record, violations=record.violations | {invariant: violation})
 
 
 def _lost_run(seed: int, reason: str) -> InvalidTest:

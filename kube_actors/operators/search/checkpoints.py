@@ -19,12 +19,12 @@ import anyio
 
 from kube_actors.campaign import runner
 from kube_actors.host import is_skipping, skipped_time
-from kube_actors.operators.judge import Expectations, Mask
+from kube_actors.operators.judge import Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import NOISE, Record, State, Timing
+from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
 from kube_actors.operators.run import OperatorRun, Variant
-from kube_actors.operators.runners import NO_NAMESPACES, Command, ForkableLoop, Program
-from kube_actors.operators.search.single_run import run_once
+from kube_actors.operators.runners import Command, ForkableLoop, Program
+from kube_actors.operators.search.single_run import Expectations, run_once
 
 SEED = 0
 """The seed of explored runs. A seed also decides the boot, so other seeds share nothing."""
@@ -157,7 +157,7 @@ class _CommandRun(OperatorRun):
 
 def _lacked_namespaces(record: Record) -> bool:
     """Check whether the machine denied a run's command its own namespaces."""
-    return any(remark.text.startswith(NO_NAMESPACES) for remark in record.remarks)
+    return any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
 
 
 def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:

@@ -164,11 +164,14 @@ def _plans(
         )
     numbered = enumerate(possible, 1)
     plans = [
-        Plan(0, (point,), f"{option}point {number}")
+        Plan(0, (point,), f"{option}point {number}", origin="point")
         for number, point in numbered
         if number in chosen
     ]
-    plans += [Plan(seed, random_points(seed, possible), f"{option}seed {seed}") for seed in seeds]
+    plans += [
+        Plan(seed, random_points(seed, possible), f"{option}seed {seed}", origin="seed")
+        for seed in seeds
+    ]
     return plans
 
 
@@ -265,7 +268,7 @@ class _Runs:
         verdict.lasted_s += record.lasted_s
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
         verdict.covered.update(happened)
-        if plan.replay.endswith(f"seed {plan.seed}"):
+        if plan.origin == "seed":
             verdict.digests[plan.seed] = record.digest
         attempt = Attempt(self._test, verdict.fault_free, verdict.mask)
         findings = list(attempt.findings(record, plan.faults))
@@ -341,4 +344,6 @@ class _Runs:
         reference = finding.reference or verdict.fault_free
         divergence = verdict.mask.divergence(finding.record, reference, finding.differences)
         finding = evolve(finding, reference=reference, divergence=divergence)
+        if not (finding.faults or finding.revealed_by):
+            finding = evolve(finding, revealed_by=plan.faults)
         return evolve(finding, run=verdict.runs, replay=plan.replay)

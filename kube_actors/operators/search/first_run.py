@@ -5,8 +5,8 @@ from copy import copy
 from attrs import evolve
 
 from kube_actors.operators.judge import Mask
-from kube_actors.operators.plan import OperatorTest, extended, failure, initial_timing, variant
-from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing, failures
+from kube_actors.operators.plan import OperatorTest, extended, initial_timing, variant
+from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing, facts_of, failures
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.single_run import check_start, run_once
 
@@ -95,12 +95,13 @@ def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
     """
     test = copy(test)
     for name, violation in record.violations.items():
+        facts = facts_of(violation)
         if name == "no-secret-logged":
-            test.logged_keys |= {violation.text.partition(" ")[0]}
+            test.logged_keys |= {facts.logged[0].name}
         elif name in ("expect", "always"):
-            checks = getattr(test, name)
-            others = [check for check in checks if failure([check], record.end) != violation.text]
-            setattr(test, name, others if len(others) < len(checks) else ())
+            checks = enumerate(getattr(test, name))
+            others = [check for index, check in checks if index != facts.check]
+            setattr(test, name, () if facts.check is None else others)
         elif name in _CONSEQUENCES and name not in test.without:
             if record.hot_loop or not record.wrote:
                 return None

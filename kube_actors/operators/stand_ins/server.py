@@ -7,9 +7,9 @@ from attrs import evolve
 
 from kube_actors.faults import Traced
 from kube_actors.node.runtimes import RuntimeRefused, Session, SimulatedSession
-from kube_actors.operators.record import STAND_IN
+from kube_actors.operators.record import STAND_IN, Remark, UnmatchedCall
 from kube_actors.operators.stand_ins.script import ExecRule, HttpRule, Rule, Scalar, Script, matches
-from kube_actors.operators.stand_ins.skeleton import EXEC, UNMATCHED
+from kube_actors.operators.stand_ins.skeleton import EXEC
 
 _R = TypeVar("_R", bound=Rule)
 _BODY_MAX, _UNMATCHED_MAX = 1 << 20, 100
@@ -33,8 +33,8 @@ class Recorder(Protocol):
     def on_request(self, line: Traced) -> None:
         """Record a call."""
 
-    def note(self, text: str) -> None:
-        """Record a difference from a real cluster."""
+    def remark(self, remark: Remark) -> None:
+        """Record an event, such as a call that no rule matches."""
 
     def set_outside(self, resource: str, contents: dict[str, str]) -> None:
         """Record state outside the API."""
@@ -52,7 +52,7 @@ class StandIns:
         self._recorder = recorder
         self.answers_all = answers_all
         self._variables: dict[str, str] = {}
-        self._unmatched: set[str] = set()
+        self._unmatched: set[UnmatchedCall] = set()
         self.fault_at: Callable[[Traced], str] = lambda call: ""
 
     def serves(self, host: str, port: int | None = None) -> bool:
@@ -91,7 +91,7 @@ class StandIns:
             rule for rule in self._script.http if rule.accepts(method, host, target, body)
         )
         if rule is None:
-            text = self._note_unmatched(f"{method} {host}{path}")
+            text = self._note_unmatched(method, host + path)
             unknown = HttpRule("*", status=_NOT_IMPLEMENTED, body=text)
             return HttpRule("*", body={}) if self.answers_all else unknown
         error = self._perform(rule, method, rule.url, rule.status)
@@ -108,7 +108,7 @@ class StandIns:
             rule for rule in self._script.exec if rule.accepts(pod, container, command)
         )
         if rule is None:
-            self._note_unmatched(f"{EXEC} {command}")
+            self._note_unmatched(EXEC, command)
             return None
         if self._perform(rule, EXEC, " ".join(rule.command.split()), 200):
             raise RuntimeRefused("InjectedFault", "the connection to the container was lost")
@@ -137,11 +137,12 @@ class StandIns:
             self._recorder.set_outside(STAND_IN, self._variables)
         return error
 
-    def _note_unmatched(self, call: str) -> str:
+    def _note_unmatched(self, verb: str, target: str) -> str:
+        call = UnmatchedCall(verb, target)
         if call not in self._unmatched and len(self._unmatched) < _UNMATCHED_MAX:
             self._unmatched.add(call)
-            self._recorder.note(UNMATCHED + call)
-        return UNMATCHED + call
+            self._recorder.remark(call)
+        return call.text
 
 
 def _text(value: Scalar) -> str:

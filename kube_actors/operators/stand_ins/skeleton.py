@@ -3,10 +3,9 @@
 import re
 
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.operators.record import Record, mask_volatile
+from kube_actors.operators.record import Record, UnmatchedCall, mask_volatile
 from kube_actors.operators.stand_ins.script import CONVERTER, Script
 
-UNMATCHED = "no stand-in matches "
 EXEC = "EXEC"
 _HEADING = (
     "# Responses for `kube-actors test --stand-ins`. The first match wins; * is a wildcard.\n"
@@ -15,13 +14,14 @@ _HEADING = (
 
 def skeleton(script: Script, record: Record) -> tuple[str, int]:
     """Return the script's rules and one for each unmatched call as YAML, and how many are new."""
-    notes = (remark.text for remark in record.remarks)
     calls = dict.fromkeys(
-        _generalized(note.removeprefix(UNMATCHED)) for note in notes if note.startswith(UNMATCHED)
+        (call.verb, _generalized(call.target))
+        for call in record.remarks
+        if isinstance(call, UnmatchedCall)
     )
     http = [CONVERTER.write(rule) for rule in script.http]
     commands = [CONVERTER.write(rule) for rule in script.exec]
-    for verb, _, target in (call.partition(" ") for call in calls):
+    for verb, target in calls:
         if verb == EXEC:
             commands.append({"command": target, "stdout": "", "exitCode": 0})
         else:

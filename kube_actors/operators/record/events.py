@@ -1,0 +1,184 @@
+"""The events of a run besides requests. Logic reads their types and fields, never their text."""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from attrs import Factory, evolve, field, fields, frozen
+
+from kube_actors.api import Object
+from kube_actors.faults import Traced
+
+
+class Key(NamedTuple):
+    """The identity of an API object; ``group`` and ``namespace`` may be empty."""
+
+    group: str
+    resource: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.resource} {'/'.join(filter(None, (self.namespace, self.name)))}"
+
+
+State = Mapping[Key, Object]
+
+
+@frozen
+class Change:
+    """One change to a stored object; ``before`` is None on creation and ``after`` on deletion."""
+
+    revision: int
+    key: Key
+    before: Object | None
+    after: Object | None
+
+
+@frozen
+class Remark:
+    """An event of a run that is not an API request, such as a restart of the operator.
+
+    ``who`` is ``user``, ``operator`` or ``fault``; or ``note`` for a difference from a real
+    cluster. ``text`` is for people; the subclasses say what happened.
+    """
+
+    who: str
+    text: str
+
+
+@frozen
+class StepTaken(Remark):
+    """The user takes a step of the scenario."""
+
+    who: str = field(default="user", init=False)
+    text: str
+    is_deletion: bool = False
+
+
+@frozen
+class RestartRequested(Remark):
+    """After the last step, the test restarts the operator to see whether that changes anything."""
+
+    who: str = field(default="user", init=False)
+    text: str = field(default="restart the operator", init=False)
+
+
+@frozen
+class CleanUpStarted(Remark):
+    """At the end, the test deletes the objects of the steps."""
+
+    who: str = field(default="user", init=False)
+    text: str = field(default="delete everything", init=False)
+
+
+@frozen
+class Started(Remark):
+    """An instance of the operator starts."""
+
+    who: str = field(default="operator", init=False)
+    text: str = field(default="starts", init=False)
+
+
+@frozen
+class Killed(Remark):
+    """The test kills the operator."""
+
+    who: str = field(default="operator", init=False)
+    text: str = field(default="is killed", init=False)
+
+
+@frozen
+class Exited(Remark):
+    """The operator ends without being killed. ``reason`` is its exit code or exception."""
+
+    reason: str
+    who: str = field(default="operator", init=False)
+    text: str = field(
+        default=Factory(lambda self: f"ends: {self.reason}", takes_self=True), init=False
+    )
+
+
+@frozen
+class Injected(Remark):
+    """A fault hits. ``fault`` is its name, and ``detail`` says where and on what."""
+
+    fault: str
+    detail: str
+    who: str = field(default="fault", init=False)
+    text: str = field(
+        default=Factory(lambda self: f"{self.fault} {self.detail}", takes_self=True), init=False
+    )
+
+
+@frozen
+class UnmatchedCall(Remark):
+    """The operator makes an HTTP or ``exec`` call for which no stand-in has a rule."""
+
+    verb: str
+    target: str
+    who: str = field(default="note", init=False)
+    text: str = field(
+        default=Factory(
+            lambda self: f"no stand-in matches {self.verb} {self.target}", takes_self=True
+        ),
+        init=False,
+    )
+
+
+@frozen
+class NamespacesDenied(Remark):
+    """The machine gives a command no Linux namespaces, so it shares the files and the network."""
+
+    reason: str
+    who: str = field(default="note", init=False)
+    text: str = field(
+        default=Factory(
+            lambda self: f"the pod's files are not mounted, for lack of namespaces: {self.reason}",
+            takes_self=True,
+        ),
+        init=False,
+    )
+
+
+REMARKS = (
+    StepTaken,
+    RestartRequested,
+    CleanUpStarted,
+    Started,
+    Killed,
+    Exited,
+    Injected,
+    UnmatchedCall,
+    NamespacesDenied,
+)
+
+
+def redact_remark(remark: Remark, secret: str, replacement: str) -> Remark:
+    """Replace a secret in every string that a remark was made from."""
+    given = {each.name: getattr(remark, each.name) for each in fields(type(remark)) if each.init}
+    redacted: dict[str, Any] = {
+        name: value.replace(secret, replacement)
+        for name, value in given.items()
+        if isinstance(value, str) and name != "who"
+    }
+    return evolve(remark, **redacted)
+
+
+class Moment(NamedTuple):
+    """One timestamped entry of a run's record: a request or watch event, a change or a remark.
+
+    ``step`` is the scenario's current step: 0 while the operator starts, and n + 1 once all n steps
+    are done.
+    """
+
+    at_s: float
+    step: int
+    what: Traced | Change | Remark
+
+
+class LogLine(NamedTuple):
+    """A line of the operator's output; ``position`` is how many ``Record.moments`` precede it."""
+
+    at_s: float
+    position: int
+    text: str
