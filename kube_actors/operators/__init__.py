@@ -4,6 +4,9 @@ As in Sieve (Sun et al., OSDI 2022), every run must reach the final state of the
 each request and watch event of that run is a point at which to inject a fault. The operator is
 either a ``Command`` in any language, which runs in real time, or an unmodified Python ``Program``,
 which runs on virtual time. Only faults that Kubernetes allows are injected.
+
+``search`` connects four stages: ``plan`` chooses the faults, ``run`` writes a ``record``, ``judge``
+derives differences and exemptions from records, and ``report`` shows them.
 """
 
 from typing import TYPE_CHECKING

@@ -10,6 +10,7 @@ from attrs import frozen
 
 from kube_actors.operators import (
     Command,
+    InvalidTest,
     OperatorBroken,
     OperatorTest,
     Program,
@@ -63,7 +64,7 @@ class OperatorSearch:
 
         Raises:
             OperatorBroken: Bugs were found; it holds all findings.
-            InvalidTest: The arguments are invalid.
+            InvalidTest: The arguments are invalid, or the search proved nothing.
         """
         __tracebackhide__ = True
         limits = {name: options.pop(name) for name in _SEARCH_OPTIONS if name in options}
@@ -87,6 +88,8 @@ class OperatorSearch:
             write_report(verdict, self.folder, self.test)
         if verdict.findings:
             raise OperatorBroken(verdict)
+        if not verdict.passed:
+            raise InvalidTest(str(verdict))
         for each in verdict.warnings:
             warnings.warn(str(each), stacklevel=2)
         return verdict

@@ -14,7 +14,7 @@ from kube_actors.operators import read_deployment
 from kube_actors.operators.deployment import render
 from kube_actors.operators.deployment.volumes import writable_mounts
 from kube_actors.operators.discovery import NotDiscovered, repairs, selection
-from kube_actors.operators.discovery.made_up import open_definition
+from kube_actors.operators.discovery.made_up import open_definition, value_for
 from kube_actors.operators.discovery.repairs import missing_variables
 from kube_actors.operators.discovery.repository import Repository
 from tests.operators.scripts import manifests
@@ -204,3 +204,17 @@ def test_an_edited_input_is_kept():
     assert configuration._as_file("setup", value) == path.as_posix()
     path.write_text("mine")
     assert (configuration._as_file("setup", value), path.read_text()) == (value, "mine")
+
+
+@pytest.mark.parametrize(
+    ("names", "value"),
+    [
+        ("PORT METRICS_PORT hostPort PGPORT", "8080"),
+        ("WORKER_COUNT maxReplicas", "1"),
+        ("SYNC_INTERVAL gracePeriodSeconds", "30"),
+        ("WATCH_NAMESPACE targetNamespaces", "default"),
+        ("SERVICE_ACCOUNT discount TRANSPORT report HASHTAG nadir FOOTPATH", "sample"),
+    ],
+)
+def test_a_made_up_value_follows_the_last_whole_word_of_its_name(names: str, value: str) -> None:
+    assert {name: value_for(name) for name in names.split()} == dict.fromkeys(names.split(), value)

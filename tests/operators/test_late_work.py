@@ -2,7 +2,9 @@
 
 import pytest
 
-from kube_actors.operators import OperatorTest, search
+from kube_actors.operators import Command, Mask, OperatorTest, search
+from kube_actors.operators.plan.timing import learn_timing
+from kube_actors.operators.record import OUTSIDE_API, Change, Key, Moment, Record, StepTaken
 from tests.operators.scripts import ORDER, QUICK, script
 
 
@@ -21,3 +23,28 @@ def test_a_grace_period_that_spans_two_steps_is_awaited_in_every_run(folder):
     verdict = search(OperatorTest(operator, steps=[ORDER, ORDER.replace("order", "b")], **QUICK))
     assert "result" in {key.name for key in verdict.fault_free.end}
     assert not verdict.warnings
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_a_late_object_is_awaited_although_an_earlier_one_has_its_resource(folder):
+    main = """
+    age = 0
+    for names in polls():
+        age += "order" in names
+        if age in (1, 50):
+            api(MAPS, {"metadata": {"name": f"after-{age}"}})
+    """
+    operator = script(folder, main)
+    operator.linger_s = 30.0
+    verdict = search(OperatorTest(operator, steps=[ORDER, ORDER.replace("order", "b")], **QUICK))
+    assert "after-50" in {key.name for key in verdict.fault_free.end}
+    assert not verdict.mask.learned
+
+
+@pytest.mark.parametrize("resource", OUTSIDE_API)
+def test_a_step_lasts_until_its_last_write_outside_the_api(resource):
+    late = Change(-1, Key("", resource, "", "a"), None, {"metadata": {}})
+    record = Record(0, [Moment(1, 1, StepTaken("apply")), Moment(21, 1, late)])
+    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER])
+    assert learn_timing(test, record, Mask().matters).steps_s == (0, 20)

@@ -19,6 +19,7 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, Verdict, run_once, search, write_report
+from kube_actors.operators.record import facts_of
 from tests.operators.clusters import without_workloads
 from tests.operators.corpus import RESIZE, SETUP
 
@@ -114,6 +115,7 @@ def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> 
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
     assert "1 run recovered only with the longer wait, after up to 25 s" in verdict.coverage
     assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
+    assert {"slow", "outlives"} <= {each.exemption.name for each in verdict.exemptions}
 
 
 @pytest.mark.system
@@ -131,6 +133,7 @@ def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
 
     verdict = verdict_on(main, inject=FAILED_WRITE)
     assert "late" not in {key.name for key in verdict.fault_free.end}
+    assert "varies (configmaps default/late (count))" in str(verdict)
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
 
 
@@ -208,7 +211,9 @@ def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
     due_s = restart_s - step_s + 1.5
     test = OperatorTest(Program(main), setup=SETUP, schedules=1)
     assert "idempotent" in run_once(test, 1).violations
-    assert search(test).warnings == []
+    verdict = search(test)
+    assert verdict.warnings == []
+    assert "varies (configmaps default/late" in str(verdict)
 
 
 @pytest.mark.system
@@ -275,6 +280,34 @@ def test_failed_connections_are_recorded(folder: Path) -> None:
     operator = Program(folder / "o.py")
     record = run_once(OperatorTest(operator, settle_s=3), 0)
     assert [target for _, target in record.refusals] == ["127.0.0.1:9", "192.0.2.1:9", "database"]
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_failed_connections_of_an_async_function_are_recorded() -> None:
+    async def main() -> None:
+        for host in ("192.0.2.1", "database"):
+            with suppress(OSError):
+                await asyncio.open_connection(host, 9)
+        await polling(lambda client, database: asyncio.sleep(0))()
+
+    record = run_once(OperatorTest(Program(main), setup=SETUP, settle_s=3, without="idempotent"), 0)
+    assert [target for _, target in record.refusals] == ["192.0.2.1:9", "database"]
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_a_logged_secret_is_recorded_with_those_in_its_line_and_a_user_name_is_exempted() -> None:
+    async def reconcile(client: Client, database: Object) -> None:
+        for name in "abc":
+            values = {"key": f"password-{name}", "username": "administrator"}
+            await client.apply(child(database, name, "Secret", stringData=values))
+        print("password-a password-b\npassword-c administrator")
+
+    record = run_once(OperatorTest(Program(polling(reconcile)), setup=SETUP, settle_s=3), 0)
+    logged = facts_of(record.violations["no-secret-logged"]).logged
+    assert [value.secret.name for value in logged] == ["a", "b"]
+    assert [value.name for value in record.logged_names] == ["username"]
 
 
 async def two_bugs() -> None:

@@ -66,6 +66,7 @@ class SearchOutput:
     def finish(self, campaign: CampaignOptions) -> None:
         """Print the verdict with a pytest test for each finding, and write the report."""
         from kube_actors import operators
+        from kube_actors.campaign import exemptions_to_data
 
         show_progress("", err=True)
         if self.verdict is None:
@@ -86,8 +87,9 @@ class SearchOutput:
         campaign.finish(
             verdict.evidence,
             (),
-            passed=self.is_complete and not verdict.findings,
+            passed=self.is_complete and verdict.passed,
             runs=verdict.runs,
+            exemptions=exemptions_to_data(verdict.exemptions),
         )
         if campaign.result is not None:
             for kind in ("findings", "warnings", "accepted"):

@@ -158,7 +158,7 @@ def test(
 
     ARGUMENTS, after --, are passed to the operator.
 
-    Exit codes: 0 no bug found, 1 bug found, 2 usage or set-up error, 130 interrupted.
+    Exit codes: 0 no bug found, 1 bug found, 2 set-up error or nothing tested, 130 interrupted.
     """
     from kube_actors import operators
 
@@ -207,7 +207,9 @@ def test(
     finally:
         shown.finish(campaign)
     suggest_stand_ins(shown.verdict.fault_free)
-    sys.exit(bool(shown.verdict.findings))
+    if shown.verdict.findings:
+        sys.exit(1)
+    sys.exit(0 if shown.verdict.passed else 2)
 
 
 def _search(said: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any]:

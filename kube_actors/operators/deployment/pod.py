@@ -17,7 +17,13 @@ from kube_actors.node import volumes as volume_sources
 from kube_actors.node.env import MissingReference, Sources, environment, expand_all, references
 from kube_actors.operators.deployment.arguments import program_arguments
 from kube_actors.operators.deployment.deployment import Deployment
-from kube_actors.operators.deployment.volumes import read_volumes, writable_mounts
+from kube_actors.operators.deployment.volumes import (
+    FILES_MAX,
+    hash_volumes,
+    read_volumes,
+    unseen_mounts,
+    writable_mounts,
+)
 from kube_actors.operators.deployment.webhooks import selects
 from kube_actors.operators.runners import Command, Operator, OperatorInstance, Resumable, Stage
 from kube_actors.simulation.files import PLACEHOLDER
@@ -63,6 +69,11 @@ class Pod:
         if not pod:
             self._stage = evolve(self._stage, files=deployment.files)
             return
+        for path in unseen_mounts(pod, is_process=self._is_process):
+            self._stage.note(
+                f"files in its volume at {path} are not compared, as this machine has that "
+                "directory: mount the volume elsewhere"
+            )
         metadata = pod["metadata"]
         (container,) = pod["spec"]["containers"]
         nodes = (await self._client.list("nodes"))["items"]
@@ -111,10 +122,19 @@ class Pod:
         def is_compared(path: str) -> bool:
             return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
 
+        is_cut = False
         while True:
             await anyio.sleep(period_s)
             files = read_volumes(self._stage.directory / "mounts", self.writable)
+            if len(files) == FILES_MAX and not is_cut:
+                is_cut = True
+                self._stage.note(f"only the first {FILES_MAX:,} files in its volumes are compared")
             report({path: content for path, content in files.items() if is_compared(path)})
+
+    def file_hashes(self) -> dict[str, str]:
+        """Hash all files that the operator has written, also those that are not compared."""
+        hashes = hash_volumes(self._stage.directory / "mounts", self.writable)
+        return {path: digest for path, digest in hashes.items() if path not in self._files}
 
     def life(self) -> OperatorInstance:
         """Return a new instance of the operator, in this pod."""

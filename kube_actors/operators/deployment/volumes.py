@@ -3,7 +3,7 @@
 import hashlib
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -12,7 +12,7 @@ from kube_actors.api import Object
 from kube_actors.operators.record import mask_volatile
 from kube_actors.simulation.files import PLACEHOLDER
 
-_FILES_MAX, _BYTES_MAX = 1000, 1 << 20
+FILES_MAX, _BYTES_MAX = 1000, 1 << 20
 _READ_ONLY = {"configMap", "secret", "downwardAPI", "projected"}
 _TRANSIENT = re.compile(r"(\.(log(\.\d+)?|pid|lock|tmp|pyc)|-(wal|shm|journal))$")
 _TMP, _MOVED_TMP = re.compile(r"(?<![^\s=])/tmp(?![^/\s])"), "/tmp-volume"
@@ -20,15 +20,25 @@ _LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
 
 
 def writable_mounts(pod: Object) -> list[str]:
-    """Return the absolute paths at which the pod's container can write to a volume."""
+    """Return the absolute paths at which the pod's container can write to a volume of its own."""
+    return [path for path in _writable(pod) if path != "/tmp"]
+
+
+def unseen_mounts(pod: Object, *, is_process: bool) -> list[str]:
+    """Return the writable mount paths at which the operator gets the machine's own directory."""
+    return [
+        path for path in _writable(pod) if path == "/tmp" or (is_process and os.path.isdir(path))
+    ]
+
+
+def _writable(pod: Object) -> list[str]:
     volumes = pod["spec"].get("volumes") or ()
     writable = {volume.get("name") for volume in volumes if _READ_ONLY.isdisjoint(volume)}
-    paths = (
+    return [
         os.path.normpath("/" + mount.get("mountPath", "").lstrip("/"))
         for mount in pod["spec"]["containers"][0].get("volumeMounts") or ()
         if mount.get("name") in writable and not mount.get("readOnly")
-    )
-    return [path for path in paths if path != "/tmp"]
+    ]
 
 
 def move_shared_tmp(container: Object, containers: Sequence[Object]) -> list[str]:
@@ -67,21 +77,40 @@ def summarize(content: bytes) -> str:
     text = content.decode(errors="replace")
     if _LOG_LINE.match(text) and all(map(_LOG_LINE.match, text.splitlines()[:2])):
         return "(log)"
-    return f"#{hashlib.sha256(mask_volatile(text).encode()).hexdigest()[:8]}"
+    return _hash(mask_volatile(text).encode())
 
 
 def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Summarize the files below ``mounts``, which are kept in ``root``, by their paths."""
-    summaries = {}
-    for file in islice(_files(root, mounts), _FILES_MAX):
+    """Summarize the files below ``mounts``, which are kept in ``root``, but for scratch files."""
+    files = (file for file in _files(root, mounts) if not _TRANSIENT.search(file.name))
+    return _describe(root, files, summarize)
+
+
+def hash_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
+    """Hash every file below ``mounts``, so that what ``read_volumes`` leaves out can be named."""
+    return _describe(root, _files(root, mounts), _hash, lambda size: f"{size} bytes")
+
+
+def _hash(content: bytes) -> str:
+    return f"#{hashlib.sha256(content).hexdigest()[:8]}"
+
+
+def _describe(
+    root: Path,
+    files: Iterable[Path],
+    small: Callable[[bytes], str],
+    large: Callable[[int], str] = lambda size: "(large)",
+) -> dict[str, str]:
+    descriptions = {}
+    for file in islice(files, FILES_MAX):
         path = f"/{file.relative_to(root).as_posix()}"
         with suppress(OSError):  # A process may remove it meanwhile.
             if file.is_symlink():
-                summaries[path] = f"-> {file.readlink()}"
+                descriptions[path] = f"-> {file.readlink()}"
             elif file.is_file():
-                is_large = file.stat().st_size > _BYTES_MAX
-                summaries[path] = "(large)" if is_large else summarize(file.read_bytes())
-    return summaries
+                size = file.stat().st_size
+                descriptions[path] = large(size) if size > _BYTES_MAX else small(file.read_bytes())
+    return descriptions
 
 
 def _files(root: Path, mounts: Sequence[str]) -> Iterator[Path]:
@@ -89,5 +118,5 @@ def _files(root: Path, mounts: Sequence[str]) -> Iterator[Path]:
         for folder, folders, names in os.walk(root / mount.lstrip("/")):
             folders.sort()
             for name in sorted(names):
-                if name != PLACEHOLDER and not _TRANSIENT.search(name):
+                if name != PLACEHOLDER:
                     yield Path(folder, name)

@@ -7,6 +7,7 @@ from copy import deepcopy
 from typing import Any
 
 from kube_actors.api import Object
+from kube_actors.operators.record import name_ends_with
 from kube_actors.operators.scenarios import required_of
 
 NAME = "sample"
@@ -74,13 +75,13 @@ def _short(text: str) -> bytes:
 def value_for(name: str) -> str:
     """Return a plausible value for a field or an environment variable."""
     for pattern, value in (
-        ("namespaces?$", "default"),
-        ("^apiversion$", "v1"),
-        ("port$", "8080"),
-        ("replicas$|count$|^size$", "1"),
-        ("seconds$|_interval$|_timeout$", "30"),
+        ("namespaces?", "default"),
+        ("^apiversion", "v1"),
+        ("port", "8080"),
+        ("replicas|count|^size", "1"),
+        ("seconds|(?<=_)(interval|timeout)", "30"),
     ):
-        if re.search(pattern, name.lower()):
+        if name_ends_with(name, pattern):
             return value
     guess = required_of({"required": [name], "properties": {name: {"type": "string"}}})[name]
     return NAME if guess == "alpha" else str(guess)

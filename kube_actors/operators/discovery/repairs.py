@@ -24,7 +24,7 @@ from kube_actors.operators.discovery.observation import (
 from kube_actors.operators.discovery.repository import Choice, Repository
 from kube_actors.operators.discovery.samples import find_samples
 from kube_actors.operators.plan import OperatorTest, has_custom_group
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import Record, name_ends_with
 
 _SUPPLIED_MAX = 6
 _NAME = re.compile(r"[a-z\d]([a-z\d-]*[a-z\d])?")
@@ -73,7 +73,9 @@ def repair_input(
         objects = [valid if obj == main else obj for obj in tried.objects]
         return evolve(tried, main=valid, objects=objects)
     namespace = main["metadata"].get("namespace", "")
-    keys = [text for field, text in _strings([*tried.objects]) if field.lower().endswith("key")]
+    keys = [
+        text for field, text in _strings([*tried.objects]) if name_ends_with(field, "(secret)?key")
+    ]
     if completed := _with_missing_key(tried, reaction.record.log):
         return completed
     absent = list(missing_objects(reaction.record, seen.kinds))
@@ -279,7 +281,11 @@ def missing_variables(output: str, namespace: str, repository: Repository) -> It
         if not _NOT_A_SETTING.fullmatch(name) and (
             "NAMESPACE" in name or name in required or re.search(use, repository.source)
         ):
-            value = namespace if "NAMESPACE" in name else made_up.value_for(name)
+            value = (
+                namespace
+                if {"NAMESPACE", "NAMESPACES"} & {*name.split("_")}
+                else made_up.value_for(name)
+            )
             yield Choice(
                 "env", f"{name}={value}", "it asks for this variable; the value is made up"
             )

@@ -16,6 +16,17 @@ from attrs import Factory, evolve, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
+from kube_actors.campaign import Exempted, Exemption
+from kube_actors.operators.judge.bookkeeping import incomparable_results, is_redundant
+from kube_actors.operators.judge.exemptions import (
+    BOOKKEEPING,
+    HISTORY,
+    IGNORED,
+    ISSUED,
+    LAPSED,
+    VARIES,
+)
+from kube_actors.operators.judge.goal import GOOD_CONDITIONS
 from kube_actors.operators.judge.histories import Histories, find_histories
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.provenance import Issued, is_assigned
@@ -36,11 +47,11 @@ from kube_actors.operators.record import (
     written,
 )
 
-_FRAMEWORK_FIELDS = re.compile(
-    # kopf's and kubectl's copies of the object would repeat every difference, also ignored ones.
-    r"[./]last-(handled|applied)-configuration(-\w+)?$|/touch-dummy$|^\.status\.kopf\.dummy$"
-    r"|^\.status\.kopf\.progress\..*\.retries$"
-)
+_RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, VARIES)
+"""The exemptions that apply to a field, in the order in which they get the credit for it."""
+_IDENTITY = re.compile(r"\.metadata\.(uid|creationTimestamp|ownerReferences\[\d+\]\.uid)$")
+"""These differ in every object of every run, and no operator can choose them."""
+_CONDITION = re.compile(r"\.status\.conditions\[(\w+)\]")
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
 _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
 """Addresses and revisions differ between runs, so they must not decide the order of a list."""
@@ -49,7 +60,6 @@ _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
 _COPIED_TYPE = re.compile(r'(?<=^\{)"kind":"\w+","apiVersion":"[^"]+",(?="metadata":\{.*"uid":)')
 """client-go keeps the type of an object from a list, and clears that of one from a watch."""
-_KOPF_HANDLER = re.compile(r"Handler '([^']+)' (?:succeeded|failed)")
 _AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
 _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
 _BACK_OFF = 2.1
@@ -117,11 +127,8 @@ class Mask:
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields that end differently, with each run's value; "" if it is absent."""
         resources = {resource for record in records for resource in written(record)}
-        histories = find_histories(records, resources, self.given)
-        final_states = [
-            self._fields_by_alias(record.end, resources, histories) for record in records
-        ]
-        issued = [Issued(record, self.names) for record in records]
+        comparison = _Comparison(self, records, resources)
+        final_states = comparison.final_states(_RULES)
         varying = {}
         for key in sorted({key for state in final_states for key in state}):
             if len({len(state[key]) for state in final_states}) > 1:
@@ -129,10 +136,8 @@ class Mask:
                 continue
             paths = {
                 difference.path
-                for state, run_issued in zip(final_states[1:], issued[1:], strict=True)
-                for difference in self._unexplained_differences(
-                    key, state[key], final_states[0][key], run_issued, issued[0]
-                )
+                for run in range(1, len(records))
+                for difference in comparison.of_alias(key, final_states, run, 0, _RULES)
             }
             for path in sorted(paths):
                 values = [
@@ -157,51 +162,20 @@ class Mask:
         self, record: Record, expected: Record, resources: Collection[str]
     ) -> list[Difference]:
         """List the ``differences`` between two runs' ends that their records do not explain."""
-        runs = record, expected
-        histories = find_histories(runs, resources, self.given)
-        actual_objects, expected_objects = (
-            self._fields_by_alias(run.end, resources, histories) for run in runs
-        )
-        issued = [Issued(run, self.names) for run in runs]
-        ranked = []
-        for key in sorted(actual_objects | expected_objects):
-            owner_kind = (actual_objects[key] or expected_objects[key])[0].get(
-                ".metadata.ownerReferences[0].kind"
-            )
-            if len(actual_objects[key]) != len(expected_objects[key]):
-                differences = [
-                    Difference(key, COUNT, len(actual_objects[key]), len(expected_objects[key]))
-                ]
-            else:
-                differences = list(
-                    self._unexplained_differences(
-                        key, actual_objects[key], expected_objects[key], *issued
-                    )
-                )
-            for difference in differences:
-                path = difference.path
-                rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
-                ranked.append((rank, difference))
-        ranked.sort(key=lambda pair: pair[0])
-        return [difference for _, difference in ranked]
+        return _Comparison(self, (record, expected), resources).differences(_RULES)
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
-        """List the ``differences`` between the ends of two runs.
+        """List the ``differences`` between the ends of two runs of one scenario.
 
         kopf stores a handler's result in the status. If the runs did not call the same handlers,
         because one saw two changes at once or was restarted, these results are not comparable.
         """
         differences = self.between(record, expected, written(record) | written(expected))
-        handlers, expected_handlers = (
-            set(_KOPF_HANDLER.findall(run.log)) for run in (record, expected)
-        )
-        if handlers == expected_handlers:
-            return differences
-        result_paths = tuple(f".status.{name}." for name in handlers | expected_handlers)
+        results = incomparable_results(record, expected) if differences else ()
         return [
             difference
             for difference in differences
-            if not f"{difference.path}.".replace("[", ".").startswith(result_paths)
+            if not f"{difference.path}.".replace("[", ".").startswith(results)
         ]
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
@@ -248,38 +222,6 @@ class Mask:
                 return change
         return None
 
-    def _unexplained_differences(
-        self,
-        key: Key,
-        actual: list[Fields],
-        expected: list[Fields],
-        issued: Issued,
-        expected_issued: Issued,
-    ) -> Iterator[Difference]:
-        """Pair up two runs' objects with the alias ``key``, and yield the fields that differ.
-
-        Left out are equivalent values that the cluster issued, such as revisions, and conditions
-        that are False in one run and absent in the other.
-        """
-        for fields, expected_fields in _match_objects(actual, expected):
-            for path in differing(fields, expected_fields):
-                difference = Difference(key, path, fields.get(path), expected_fields.get(path))
-                lapsed = _is_lapsed_condition(path, fields, expected_fields)
-                if not (lapsed or issued.explains(difference, expected_issued, self.given)):
-                    yield difference
-
-    def _fields_by_alias(
-        self, state: State, resources: Collection[str], histories: Histories
-    ) -> dict[Key, list[Fields]]:
-        """Group the objects' compared fields by alias, which several generated names may share."""
-        view = _View(self, state, histories)
-        by_alias = defaultdict(list)
-        for key, obj in state.items():
-            alias = view.aliases[key]
-            if _is_compared(key, resources) and f"{alias} {COUNT}" not in self.learned:
-                by_alias[alias].append(view.fields(key, obj))
-        return by_alias
-
     def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
         """Yield the fields that changed repeatedly in a step, and had not stopped at its end."""
         resources = written(record)
@@ -316,12 +258,106 @@ def _goes_on(times_s: Sequence[float], end_s: float) -> bool:
     return end_s - times_s[-1] < _BACK_OFF * gap_s and 3 * previous_gap_s > gap_s
 
 
+def exempted_differences(
+    mask: Mask, record: Record, expected: Record, resources: Collection[str]
+) -> Iterator[Exempted]:
+    """Yield each difference that ``Mask.between`` leaves out, with the first rule that hides it."""
+    comparison = _Comparison(mask, (record, expected), resources)
+    remaining = {
+        f"{key} {path}" for key, path, *_ in comparison.differences(()) if not _IDENTITY.match(path)
+    }
+    for count, rule in enumerate(_RULES, 1):
+        if not remaining:
+            return
+        visible = {f"{key} {path}" for key, path, *_ in comparison.differences(_RULES[:count])}
+        yield from (Exempted(rule, field) for field in sorted(remaining - visible))
+        remaining = visible
+
+
+def is_checked(mask: Mask, change: Change, objects: State) -> bool:
+    """Check whether a mask leaves anything to compare of a change to one of a run's ``objects``."""
+    alias = mask.names.aliases(objects, [change.key])[change.key]
+    return f"{alias} {COUNT}" not in mask.learned and mask.matters(change)
+
+
+class _Comparison:
+    """The ends of several runs, compared under some of the ``_RULES``."""
+
+    def __init__(self, mask: Mask, records: Sequence[Record], resources: Collection[str]) -> None:
+        self._mask = mask
+        self._records = records
+        self._resources = resources
+        self._histories = find_histories(records, resources, mask.given)
+        self._issued = [Issued(record, mask.names) for record in records]
+
+    def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
+        """Group each run's compared fields by alias, which several generated names may share."""
+        states = []
+        for record in self._records:
+            view = _View(self._mask, record.end, self._histories, rules)
+            by_alias: dict[Key, list[Fields]] = defaultdict(list)
+            for key, obj in record.end.items():
+                alias = view.aliases[key]
+                varies = VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
+                if _is_compared(key, self._resources) and not varies:
+                    by_alias[alias].append(view.fields(key, obj))
+            states.append(by_alias)
+        return states
+
+    def differences(self, rules: Collection[Exemption]) -> list[Difference]:
+        """List how the first of two runs differs from the second, the likeliest causes first."""
+        actual, expected = states = self.final_states(rules)
+        ranked = []
+        for key in sorted(actual | expected):
+            owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
+            if len(actual[key]) != len(expected[key]):
+                differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]
+            else:
+                differences = list(self.of_alias(key, states, 0, 1, rules))
+            for difference in differences:
+                path = difference.path
+                rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
+                ranked.append((rank, difference))
+        ranked.sort(key=lambda pair: pair[0])
+        return [difference for _, difference in ranked]
+
+    def of_alias(
+        self,
+        key: Key,
+        states: Sequence[Mapping[Key, list[Fields]]],
+        run: int,
+        other: int,
+        rules: Collection[Exemption],
+    ) -> Iterator[Difference]:
+        """Pair up the objects that have an alias in two runs, and yield the fields that differ."""
+        issued, given = self._issued, self._mask.given
+        for fields, expected in _match_objects(states[run][key], states[other][key]):
+            ends = (fields, self._records[run]), (expected, self._records[other])
+            for path in differing(fields, expected):
+                difference = Difference(key, path, fields.get(path), expected.get(path))
+                if LAPSED in rules and _has_lapsed(key, path, ends):
+                    continue
+                if not (ISSUED in rules and issued[run].explains(difference, issued[other], given)):
+                    yield difference
+
+
 class _View:
     """One run's objects, without the names and fields that a ``Mask`` ignores."""
 
-    def __init__(self, mask: Mask, objects: State, histories: Histories | None = None) -> None:
+    def __init__(
+        self,
+        mask: Mask,
+        objects: State,
+        histories: Histories | None = None,
+        rules: Collection[Exemption] = _RULES,
+    ) -> None:
         self._mask = mask
-        self._histories = histories or {}
+        self._hides_issued = ISSUED in rules
+        self._hides_ignored = IGNORED in rules
+        self._hides_bookkeeping = BOOKKEEPING in rules
+        self._hides_history = HISTORY in rules
+        self._hides_varying = VARIES in rules
+        self._histories = (histories or {}) if self._hides_history else {}
         self.aliases = {
             key: alias._replace(name="*") if key.resource in mask.nameless else alias
             for key, alias in mask.names.aliases(objects).items()
@@ -341,14 +377,17 @@ class _View:
         mask = self._mask
         alias = self.aliases[key]
         normal = self._normalize(obj, key.resource, "")
+        ignored = mask.ignored if self._hides_ignored else ()
         compared = {}
         for path, value in sorted(fields_of(normal), key=lambda field: field[0]):
-            if is_assigned(key, path) or _FRAMEWORK_FIELDS.search(path):
+            if self._hides_issued and is_assigned(key, path):
+                continue
+            if self._hides_bookkeeping and is_redundant(path):
                 continue
             field = f"{alias} {path}"
-            if field in mask.learned or field.startswith(self._maps):
+            if self._hides_varying and (field in mask.learned or field.startswith(self._maps)):
                 continue
-            if not any(fnmatchcase(key.resource + path, pattern) for pattern in mask.ignored):
+            if not any(fnmatchcase(key.resource + path, pattern) for pattern in ignored):
                 compared[path] = value
         return compared
 
@@ -365,19 +404,26 @@ class _View:
                 normal[alias] = self._normalize(item, resource, f"{path}.{name}")
             return normal
         if isinstance(value, list):
-            if value and all(isinstance(item, str) and _LOG_LINE.search(item) for item in value):
+            lines = (isinstance(item, str) and _LOG_LINE.search(item) for item in value)
+            if self._hides_history and value and all(lines):
                 return "*"
             items = [self._normalize(item, resource, f"{path}[]") for item in value]
-            return sorted(items, key=_sort_key) if _UNORDERED.search(path) else items
+            is_unordered = self._hides_history and _UNORDERED.search(path)
+            return sorted(items, key=_sort_key) if is_unordered else items
         if isinstance(value, str):
             return self._normalize_text(value)
-        return "*" if mask_volatile(str(value), self._mask.given) == "*" else value
+        is_issued = self._hides_issued and mask_volatile(str(value), self._mask.given) == "*"
+        return "*" if is_issued else value
 
     def _normalize_text(self, text: str) -> str:
         if text not in self._texts:
-            normal = _COPIED_TYPE.sub("", _KOPF_RETRIES.sub("*", text))
-            normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
-            self._texts[text] = mask_volatile(normal, self._mask.given)
+            normal = text
+            if self._hides_bookkeeping:
+                normal = _COPIED_TYPE.sub("", _KOPF_RETRIES.sub("*", normal))
+            if self._hides_issued:
+                normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
+                normal = mask_volatile(normal, self._mask.given)
+            self._texts[text] = normal
         return self._texts[text]
 
 
@@ -385,14 +431,25 @@ def _sort_key(item: Any) -> tuple[str, str]:
     return _UNSORTABLE.sub("", repr(item)), repr(item)
 
 
-def _is_lapsed_condition(path: str, fields: Fields, other: Fields) -> bool:
-    """Check for a field of a condition that is False in one run and absent in the other.
+def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
+    """Check for a field of a condition that one run has set and cleared, and the other never set.
 
-    A condition such as Progressing ends as False if it was ever true, and is otherwise never set.
+    A condition such as Progressing ends as False if it was ever true. One such as Ready does not
+    lapse: False is a failure.
     """
-    condition = re.match(r"\.status\.conditions\[\w+\]", path)
-    status = f"{condition[0]}.status" if condition else ""
-    return {fields.get(status), other.get(status)} == {"False", None}
+    condition = _CONDITION.match(path)
+    if not condition or condition[1] in GOOD_CONDITIONS:
+        return False
+    status = f"{condition[0]}.status"
+    if {fields.get(status) for fields, _ in ends} != {"False", None}:
+        return False
+    return any(
+        (status, "True") in fields_of(change.before)
+        for fields, record in ends
+        if status in fields
+        for change in record.changes
+        if all(map(fnmatchcase, change.key, key))
+    )
 
 
 def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
@@ -436,7 +493,8 @@ def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tup
 
 
 def _is_compared(key: Key, resources: Collection[str]) -> bool:
-    return key.resource in resources and key.name not in _AUTHORITIES
+    is_authority = key.resource == "configmaps" and key.name in _AUTHORITIES
+    return key.resource in resources and not is_authority
 
 
 class Loss(NamedTuple):

@@ -15,7 +15,9 @@ from typing import Any, NamedTuple
 import orjson
 
 from kube_actors.api import Object
+from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
+from kube_actors.operators.judge.exemptions import OPTIONAL
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     NOISE,
@@ -35,7 +37,7 @@ from kube_actors.operators.record import (
 )
 
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
-_GOOD_CONDITIONS = ("Ready", "Available", "Reconciled", "Synced")
+GOOD_CONDITIONS = ("Ready", "Available", "Reconciled", "Synced")
 _BAD_CONDITIONS = ("Failed", "Degraded", "Stalled", "ReplicaFailure")
 _GAVE_UP = re.compile(r"' failed (permanently|with an exception and will stop)")
 _PROBE = re.compile(r"GET \S+/customresourcedefinitions\S* -> APIForbiddenError")
@@ -132,13 +134,25 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     fails is then optional.
     """
     problems = unmet_goals(record, steps)
-    statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
-    if problems or not (statuses and all(map(_is_ready, statuses))):
+    if problems or not _all_ready(record):
         problems += endless_retries(record, steps)[:1]
     if steps and not problems and not any(real_work(record.moments)):
         problems.append(_idleness(record))
     problems += (Unmet(Sign.FORBIDDEN, subject=request) for request in forbidden_at_start(record))
     return list(dict.fromkeys(problems))
+
+
+def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
+    """Yield what was denied or kept failing in a fault-free run, while the work was done."""
+    denied = {line.about for line in record.lines if line.code == 403}
+    if _all_ready(record) and not unmet_goals(record, steps):
+        denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
+    return (Exempted(OPTIONAL, subject) for subject in sorted(denied))
+
+
+def _all_ready(record: Record) -> bool:
+    statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
+    return bool(statuses) and all(map(_is_ready, statuses))
 
 
 def _idleness(record: Record) -> Unmet:
@@ -182,7 +196,7 @@ def _is_ready(status: Any) -> bool:
     states = {str(value).title() for path, value in fields.items() if path.count(".") == 1}
     return any(
         name in states or fields.get(f".conditions[{name}].status") == "True"
-        for name in _GOOD_CONDITIONS
+        for name in GOOD_CONDITIONS
     )
 
 
@@ -251,7 +265,7 @@ def _readiness_problems(key: Key, obj: Object) -> Iterator[Unmet]:
     conditions = status.get("conditions")
     if not isinstance(conditions, list):
         conditions = []
-    good = _GOOD_CONDITIONS if is_custom(key) else ("PodScheduled",)
+    good = GOOD_CONDITIONS if is_custom(key) else ("PodScheduled",)
     for condition in conditions:
         if not isinstance(condition, dict):
             continue

@@ -5,10 +5,23 @@ purpose, so it is left out, or its difference is only a warning.
 """
 
 import re
+from collections import Counter
+from collections.abc import Iterator
 from typing import NamedTuple
 
-from kube_actors.operators.judge.comparison import Mask
+from kube_actors.campaign import Exempted, Exemption
+from kube_actors.operators.judge.bookkeeping import is_bookkeeping
+from kube_actors.operators.judge.comparison import Mask, exempted_differences
+from kube_actors.operators.judge.exemptions import (
+    BOOKKEEPING,
+    BY_DESIGN,
+    HISTORY,
+    OTHER_INPUT,
+    OUTLIVES,
+)
+from kube_actors.operators.judge.goal import unmet_goals
 from kube_actors.operators.judge.provenance import past_values
+from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     COUNT,
     Change,
@@ -40,34 +53,70 @@ class Comparison(NamedTuple):
 def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
     """Compare the final states of a run that updated to a spec and one that created it directly."""
     comparison = Comparison([], [])
-    resources = (written(changed) | written(direct)).difference(_HISTORY)
+    for difference, exemption, is_doubtful in _classify(changed, direct, mask):
+        if exemption is None:
+            comparison.errors.append(difference)
+        elif is_doubtful:
+            comparison.doubtful.append(difference)
+    return comparison
+
+
+def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exempted]:
+    """Yield the differences between such runs that ``compare_paths`` does not count as errors."""
+    yield from exempted_differences(mask, changed, direct, written(changed) | written(direct))
+    for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
+        if exemption:
+            yield Exempted(exemption, f"{key} {path}")
+
+
+def _classify(
+    changed: Record, direct: Record, mask: Mask
+) -> Iterator[tuple[Difference, Exemption | None, bool]]:
+    """Yield each difference, its exemption if it has one, and whether it deserves a warning."""
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
     # A stuck deletion is reported by ``finalizers``, and explains whatever follows.
     supplied = (changed.end[key] for key in changed.supplied & changed.end.keys())
     is_stuck = any("deletionTimestamp" in obj["metadata"] for obj in supplied)
-    for difference in mask.between(changed, direct, resources):
+    for difference in mask.between(changed, direct, written(changed) | written(direct)):
         key, path, actual, expected = difference
         extra = path == COUNT and actual > expected
         in_both = None not in (actual, expected)
-        if consumed or is_stuck:
-            comparison.doubtful.append(difference)
+        if key.resource in _HISTORY:
+            yield difference, HISTORY, False
+        elif consumed or is_stuck:
+            yield difference, OTHER_INPUT, True
+        elif is_bookkeeping(path, actual, expected):
+            yield difference, BOOKKEEPING, False
+        elif _HEALTH.search(path) and (in_both or not is_custom(key)):
+            yield difference, None, False
         elif path.startswith(".status."):
-            if _HEALTH.search(path) and (in_both or not is_custom(key)):
-                comparison.errors.append(difference)
-            elif (
-                is_custom(key) and in_both and not path.startswith((".status.cond", ".status.kopf"))
-            ):
-                comparison.doubtful.append(difference)
-        elif _is_bookkeeping(difference, changed) or (
-            extra and key.resource in (*_LASTING, *mask.leaks)
-        ):
-            continue
-        elif key.resource in _LASTING:
-            comparison.doubtful.append(difference)
+            is_doubtful = is_custom(key) and in_both and not path.startswith(".status.conditions")
+            yield difference, BY_DESIGN, is_doubtful
+        elif _is_time_or_counter(difference, changed) or (extra and key.resource in _LASTING):
+            yield difference, HISTORY, False
+        elif extra and key.resource in mask.leaks:
+            yield difference, OUTLIVES, False
         else:
-            comparison.errors.append(difference)
-    return comparison
+            yield difference, BY_DESIGN if key.resource in _LASTING else None, True
+
+
+def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: int) -> bool:
+    """Check whether a run leaves more unfinished than the run of the user's ``example`` does.
+
+    An error in the log counts only if the operator has also done less work.
+    """
+    goals, usual = unmet_goals(record, steps), unmet_goals(example, example_steps)
+    if not _work_done(example, steps) - _work_done(record, steps):
+        goals = [unmet for unmet in goals if not unmet.is_from_log]
+    return len(goals) > len(usual)
+
+
+def _work_done(record: Record, steps: int) -> Counter[tuple[str, bool]]:
+    """Count the objects, and the statuses, of each resource that the first ``steps`` led to."""
+    moments = [moment for moment in record.moments if moment.step <= steps]
+    done = {(work.key, work.is_status) for work in real_work(moments)}
+    return Counter((key.resource, is_status) for key, is_status in done)
 
 
 def has_consumed(changed: Record, direct: Record) -> bool:
@@ -82,14 +131,13 @@ def has_consumed(changed: Record, direct: Record) -> bool:
     return bool((deleted - changed.end.keys()) & direct.supplied & direct.end.keys())
 
 
-def _is_bookkeeping(difference: Difference, record: Record) -> bool:
+def _is_time_or_counter(difference: Difference, record: Record) -> bool:
     """Check for a time or a counter in an annotation or label, such as that of the last restart."""
     path = difference.path
     if not is_annotation(path) and ".labels." not in path:
         return False
     is_masked_time = "*" in (difference.actual, difference.expected)
-    is_kopf_state = "kopf" in path
-    return is_masked_time or is_kopf_state or _is_advanced_counter(difference, record)
+    return is_masked_time or _is_advanced_counter(difference, record)
 
 
 def _is_advanced_counter(difference: Difference, record: Record) -> bool:

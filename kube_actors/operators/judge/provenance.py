@@ -43,7 +43,7 @@ _INDEX = re.compile(r"\[[^]]*\]")
 
 def is_assigned(key: Key, path: str) -> bool:
     """Check whether the Kubernetes API defines a field as one whose value the cluster chooses."""
-    if _SERVER_FIELDS.search(path):
+    if _SERVER_FIELDS.search(path) and not path.startswith(".data."):
         return True
     return not is_custom(key) and (path == ".status.observedGeneration" or _is_allocated(key, path))
 

@@ -4,12 +4,12 @@ Bookkeeping is what a framework writes for any object, whatever the operator the
 kopf's annotations and peering, the observed generation, leader election and Events.
 """
 
-import re
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kube_actors.api import Object
 from kube_actors.faults import Traced
+from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.record import (
     OUTSIDE_API,
     STAND_IN,
@@ -21,16 +21,17 @@ from kube_actors.operators.record import (
     key_of,
 )
 
-_ANNOTATION = re.compile(r"kopf|last-(handled|applied)-configuration|touch-dummy")
-_HANDLER_PROGRESS = re.compile(r'\{"started":.*"retries":')
-
 
 class Work(NamedTuple):
-    """One effect of the operator. ``is_status`` marks a change of nothing but a status."""
+    """One effect of the operator. ``is_status`` marks a change of nothing but a status.
+
+    ``change`` is what it stored, unless it is a deletion or a call.
+    """
 
     key: Key
     text: str
     is_status: bool = False
+    change: Change | None = None
 
 
 def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
@@ -41,7 +42,7 @@ def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
     for _, step, event in moments:
         if isinstance(event, Change) and event.key.resource in OUTSIDE_API:
             if step > 0 and event.before is None:
-                yield Work(event.key, f"write {event.key}")
+                yield Work(event.key, f"write {event.key}", change=event)
         elif isinstance(event, Traced) and 0 < event.code < 300:
             key = key_of(event)
             if event.resource == STAND_IN:
@@ -62,11 +63,11 @@ def _effect(line: Traced, change: Change | None) -> Iterator[Work]:
     elif change.before is None:
         # A write that changes nothing returns the version of whoever wrote last.
         if line.code == 201:
-            yield Work(key, line.about)
+            yield Work(key, line.about, change=change)
     elif _content(change.before) != _content(change.after):
-        yield Work(key, line.about)
+        yield Work(key, line.about, change=change)
     elif may_set_status and _status(change.before) != _status(change.after):
-        yield Work(key, line.about, is_status=True)
+        yield Work(key, line.about, is_status=True, change=change)
 
 
 def _content(obj: Object) -> Object:
@@ -74,7 +75,7 @@ def _content(obj: Object) -> Object:
     annotations = {
         name: text
         for name, text in (metadata.get("annotations") or {}).items()
-        if not (_ANNOTATION.search(name) or _HANDLER_PROGRESS.match(text))
+        if not is_bookkeeping(f".metadata.annotations.{name}", text)
     }
     kept = annotations, metadata.get("labels") or {}, metadata.get("ownerReferences") or []
     return _without_empty(obj | {"metadata": kept, "status": None})

@@ -32,6 +32,7 @@ from kube_actors.operators.record.fields import (
     field_rank,
     fields_of,
     is_annotation,
+    name_ends_with,
     truncated,
 )
 from kube_actors.operators.record.logs import (
@@ -124,6 +125,7 @@ __all__ = [
     "last_error",
     "logged_errors",
     "mask_volatile",
+    "name_ends_with",
     "reactions",
     "readable",
     "redact_remark",

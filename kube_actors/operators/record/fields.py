@@ -10,6 +10,12 @@ from attrs import frozen
 from kube_actors.operators.record.events import Key, State
 
 _VALUE_MAX = 200
+_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+")
+_GLUED = re.compile(
+    "pg|db|https?|tcp|udp|api|host|node|base|work|data|file|sub|log|max|min|num|user|super",
+    re.IGNORECASE,
+)
+"""Words that are often written without a separator before the next one."""
 COUNT = "(count)"
 """The path that stands for the number of objects with one alias."""
 
@@ -118,3 +124,14 @@ def _roots(path: str) -> Iterator[str]:
         yield root
         if root.endswith((".annotations", ".labels", ".data")):
             return  # Their keys contain dots.
+
+
+def name_ends_with(name: str, pattern: str) -> bool:
+    """Check whether the last whole words of a name match a pattern in lower case.
+
+    ``port`` ends ``hostPort``, ``HOST_PORT`` and ``PGPORT``, but not ``transport``.
+    """
+    starts = {word.start() for word in _WORD.finditer(name)}
+    starts |= {prefix.end() for start in starts if (prefix := _GLUED.match(name, start))}
+    expression = re.compile(pattern)
+    return any(expression.fullmatch(name.lower(), start) for start in starts)

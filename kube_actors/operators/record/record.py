@@ -211,6 +211,9 @@ class Record:
         revisions: The object that each resourceVersion was issued for.
         refusals: The time and the target of each connection that the operator failed to make.
         counts_refusals: Whether ``refusals`` is complete. That takes a network of the run's own.
+        files: A hash of the bytes of every file in the operator's volumes at the ``end``.
+        remaining: The operator's objects that are left once the user's are deleted.
+        logged_names: The values of Secrets in the output that are names, not credentials.
         supplied: The objects that the setup and the steps applied.
         has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
@@ -230,6 +233,9 @@ class Record:
     revisions: dict[str, Key] = field(factory=dict, kw_only=True, repr=False)
     refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
     counts_refusals: bool = field(default=False, kw_only=True)
+    files: Mapping[str, str] = field(factory=dict, kw_only=True, repr=False)
+    remaining: tuple[Key, ...] = field(default=(), kw_only=True)
+    logged_names: tuple[SecretValue, ...] = field(default=(), kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
@@ -298,7 +304,7 @@ class Record:
 
 
 def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> Iterator[Moment]:
-    """Yield the changes that the operator made and for which ``matters`` is true."""
+    """Yield the operator's changes of objects and files for which ``matters`` is true."""
     writes = [
         moment.what
         for moment in moments
@@ -310,7 +316,8 @@ def reactions(moments: Sequence[Moment], matters: Callable[[Change], bool]) -> I
         change = moment.what
         if not isinstance(change, Change):
             continue
-        if (change.revision in versions or change.key in deleted) and matters(change):
+        is_outside = change.key.resource in OUTSIDE_API
+        if (is_outside or change.revision in versions or change.key in deleted) and matters(change):
             yield moment
 
 

@@ -8,6 +8,7 @@ import orjson
 from attrs import evolve
 
 from kube_actors.admin_api import REQUESTS
+from kube_actors.campaign import exemptions_to_data
 from kube_actors.campaign.report import (
     Block,
     Code,
@@ -87,10 +88,20 @@ def write_report(
         Links(links) if len(links) > 1 else "",
         *(_section(name, finding, verdict) for name, finding in diagnoses.items()),
         Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
+        _exemptions(verdict),
     ]
     evidence = verdict.evidence if verdict.test else None
-    report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
+    report = Report(title, verdict.headline, verdict.passed, blocks, evidence)
     return report.write(directory, _cases(verdict), is_complete=is_complete)
+
+
+def _exemptions(verdict: Verdict) -> Block:
+    rows: list[list[str | Text]] = [
+        [row["name"], row["reason"], ", ".join(row["subjects"])]
+        for row in exemptions_to_data(verdict.exemptions)
+    ]
+    table = Table(("exemption", "reason", "needed for"), rows)
+    return Section("Exemptions", [table], folded=True) if rows else ""
 
 
 def _log_kind(trace: Path) -> FileKind:
@@ -128,16 +139,22 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
 
 
 def _cases(verdict: Verdict) -> list[junit.Case]:
+    """Return a case for each run, and one for each finding that no run's case shows."""
     findings = verdict.findings
-    cases = []
     warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
-    if fault_free_findings := [finding for finding in findings if not finding.run]:
-        cases += [
-            _failed_case(f"without faults: {finding.invariant} {finding.scenario}".strip(), finding)
-            for finding in fault_free_findings
-        ]
+    summary = [*warnings, *verdict.coverage]
+    shown = {run.finding for run in verdict.results}
+    cases = []
+    for index, finding in enumerate(findings):
+        if not finding.run or index not in shown:
+            where = f"run {finding.run}" if finding.run else "without faults"
+            name = f"{where}: {finding.invariant} {finding.scenario}".strip()
+            cases.append(_failed_case(name, finding))
+    if all(finding.run for finding in findings):
+        error = verdict.headline if verdict.gap and not findings else None
+        cases.insert(0, junit.Case("without faults", error=error, details=summary))
     else:
-        cases.append(junit.Case("without faults", details=[*warnings, *verdict.coverage]))
+        cases[0] = evolve(cases[0], details=[*cases[0].details, *summary])
     for number, run in enumerate(verdict.results, 1):
         name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
         if run.finding is not None:

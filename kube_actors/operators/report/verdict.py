@@ -1,17 +1,16 @@
 """The result of a search: findings, warnings, and what was covered."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from typing import NamedTuple
 
 from attrs import Factory, define, evolve, field, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
-from kube_actors.campaign import Finding
+from kube_actors.campaign import Exempted, Finding, describe_exemptions
 from kube_actors.faults import Evidence
-from kube_actors.operators.judge import Failure, Mask
+from kube_actors.operators.judge import Failure, Gap, Mask, exempted_by_mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import (
-    COUNT,
     INVARIANTS,
     CleanUpStarted,
     Exited,
@@ -25,6 +24,10 @@ from kube_actors.operators.record import (
 from kube_actors.serialization import printable
 
 _LISTED_MAX = 4
+_GAPS = {
+    Gap.NO_FAULT: "no fault was injected (to test without faults, give --runs 0)",
+    Gap.NOTHING_COMPARED: "all that the operator wrote is exempted (give --expect to check it)",
+}
 _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
 """The invariants that are still checked once the test has restarted the operator."""
 _NOTHING_HAPPENED = (
@@ -155,6 +158,8 @@ class Verdict:
         fault_free_runs: The number of schedules that were tried without faults.
         test: The test that was run.
         accepted: The findings that the user has accepted, which are not among ``findings``.
+        exempted: What its runs showed, and why that is no finding. See ``exemptions``.
+        gap: Why it is no pass even without findings.
     """
 
     fault_free: Record
@@ -176,8 +181,20 @@ class Verdict:
     fault_free_runs: int = field(default=0, kw_only=True)
     test: OperatorTest | None = field(default=None, kw_only=True)
     accepted: list[Diagnosis] = field(factory=list, kw_only=True)
+    exempted: set[Exempted] = field(factory=set, kw_only=True, repr=False)
+    gap: Gap | None = field(default=None, kw_only=True)
 
     faultless = OldAttribute()
+
+    @property
+    def passed(self) -> bool:
+        """True if nothing was found, by a search that could have found something."""
+        return not (self.findings or self.gap)
+
+    @property
+    def exemptions(self) -> list[Exempted]:
+        """Every use of an exemption: those of ``exempted``, and what ``mask`` has learned."""
+        return sorted(self.exempted.union(exempted_by_mask(self.mask, self.fault_free)))
 
     @property
     def headline(self) -> str:
@@ -186,6 +203,8 @@ class Verdict:
             text = f"the operator fails in {self.broken} of {_runs(self.runs)} with faults"
         elif self.findings:
             text = "the operator fails without any fault"
+        elif self.gap:
+            text = f"the test proves nothing: {_GAPS[self.gap]}"
         elif self.accepted:
             text = f"nothing new in {_runs(self.runs)} with faults ({len(self.accepted)} accepted)"
         elif self.runs > self.missed:
@@ -213,7 +232,8 @@ class Verdict:
             self._describe_points(),
             f"in {_runs(self.missed)} no fault reached its injection point" if self.missed else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
-            *self._describe_mask(),
+            describe_exemptions(self.exemptions),
+            _describe_scratch_files(self.fault_free),
             self.lines,
             *self.notes,
             *dict.fromkeys(remark.text for remark in remarks if remark.who == "note"),
@@ -265,26 +285,6 @@ class Verdict:
             return ""
         return f"injection points: {injected.total()} of {possible.total()} ({kinds})"
 
-    def _describe_mask(self) -> list[str]:
-        """Return a line on fields that vary without faults and one on generated names, or ""."""
-        paths = defaultdict(list)
-        for learned in sorted(self.mask.learned):
-            resource, name, path = learned.split(" ", 2)
-            paths[f"{resource} {name}"].append("its existence" if path == COUNT else path)
-        fields = [f"{key} {abbreviate(names, ', ')}" for key, names in paths.items()]
-        compared = written(self.fault_free)
-        names = [
-            " ".join(pattern)
-            for pattern in sorted(self.mask.names.patterns)
-            if pattern[0] in compared
-        ]
-        return [
-            f"differs without faults, so not compared: {abbreviate(fields, '; ')}"
-            if fields
-            else "",
-            f"generated names: {abbreviate(names, ', ')}" if names else "",
-        ]
-
     def __str__(self) -> str:
         lines = [self.headline]
         for number, finding in enumerate(self.findings, 1):
@@ -319,6 +319,13 @@ class OperatorBroken(AssertionError):
     def __init__(self, verdict: Verdict) -> None:
         super().__init__(str(verdict))
         self.verdict = verdict
+
+
+def _describe_scratch_files(record: Record) -> str:
+    """Name the files of an operator that seems to write nothing."""
+    if record.wrote or not record.files:
+        return ""
+    return f"files in its volumes that do not count as work: {abbreviate([*record.files], ', ')}"
 
 
 def _runs(count: int) -> str:

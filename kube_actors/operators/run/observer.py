@@ -30,6 +30,7 @@ from kube_actors.operators.record import (
     Remark,
     SecretValue,
     is_write,
+    name_ends_with,
     redact_remark,
     redact_secret,
 )
@@ -41,9 +42,9 @@ _WINDOW_S = 10
 _WRITES_MAX, _READS_MAX = 100, 1000
 """The repetitions of one request within a window that count as a hot loop, and end the run."""
 _SECRET_MIN = 8
-_NON_SECRET_KEY = re.compile(
-    r"(user|name|namespace|host|database|db|type|\.crt|\.pub)$", re.IGNORECASE
-)
+_NOT_A_CREDENTIAL = r"user|name|namespace|host|database|db|type|(?<=\.)(crt|pub)"
+"""The last word of a Secret's key whose value an operator may log."""
+_URL_WITH_PASSWORD = re.compile(r"://[^/\s:]*:[^/\s]+@")
 _RECONNECT_S = 0.1
 _NO_REVISION = -1
 
@@ -55,6 +56,8 @@ class Observer:
 
     Attributes:
         state: The same as ``objects``, but with the values of Secrets hashed.
+        secrets: The credentials in Secrets, plain and in base64.
+        names: Their other values, such as user names.
         step: The current step of the scenario. Changes are not recorded until it reaches 0.
         scenario: A cancel scope, cancelled when a violation makes it useless to continue.
         heal_faults: Ends the lasting faults, and returns whether there were any.
@@ -71,6 +74,7 @@ class Observer:
         self.state: dict[Key, Object] = {}
         self.supplied = record.supplied
         self.secrets: dict[str, SecretValue] = {}
+        self.names: dict[str, SecretValue] = {}
         self.revision = 1
         self.step = -1
         self.changes = 0
@@ -236,8 +240,9 @@ class Observer:
     def _redact(self, key: Key, secret: Object) -> Object:
         for name, value in (secret.get("data") or {}).items():
             plain = b64decode(value).decode(errors="replace")
-            if len(plain) >= _SECRET_MIN and not _NON_SECRET_KEY.search(name):
-                self.secrets[plain] = self.secrets[value] = SecretValue(name, key)
+            if len(plain) >= _SECRET_MIN:
+                known = self.secrets if is_credential(name, plain) else self.names
+                known[plain] = known[value] = SecretValue(name, key)
         return redact_secret(secret, self._test.given, self._record.revisions)
 
     def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
@@ -250,6 +255,11 @@ class Observer:
             self.last_work_s = now_s
         if is_activity:
             self.last_activity_s = now_s
+
+
+def is_credential(name: str, value: str) -> bool:
+    """Check whether a value of a Secret must stay out of the log, unlike a user name."""
+    return not name_ends_with(name, _NOT_A_CREDENTIAL) or bool(_URL_WITH_PASSWORD.search(value))
 
 
 def lock_duration_s(obj: Object) -> float:

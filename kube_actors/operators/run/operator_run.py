@@ -295,8 +295,13 @@ class OperatorRun(ClusterRun[Record]):
         with self._observer.scenario:
             yield
         self.cluster.app.faults.listeners.clear()
-        self.record.end = self.record.end or dict(self._observer.state)
+        if not self.record.end:
+            self._record_end()
         self.record.lasted_s = self._output.clock()
+
+    def _record_end(self) -> None:
+        self.record.end = dict(self._observer.state)
+        self.record.files = self._pod.file_hashes() if self._pod else {}
 
     async def disturb(self) -> None:
         """Start the operator, and take the user's steps with their faults."""
@@ -322,6 +327,8 @@ class OperatorRun(ClusterRun[Record]):
             bool(self._pod and self._pod.has_private_network)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
+        names = (value for text, value in self._observer.names.items() if text in record.log)
+        record.logged_names = tuple(dict.fromkeys(names))
         for secret, value in secrets.items():
             is_new = value.name not in test.logged_keys
             if is_new and secret in record.log and "no-secret-logged" not in test.without:
@@ -394,7 +401,7 @@ class OperatorRun(ClusterRun[Record]):
             expect=lambda: failure(test.expect, observer.objects),
             final_state=self._comparison(self._oracles),
         )
-        self.record.end = dict(observer.state)
+        self._record_end()
         observer.step += 1
         if fault_free:
             observer.violate("no-loss", self._oracles.loss(self.record, test))
@@ -408,18 +415,19 @@ class OperatorRun(ClusterRun[Record]):
     async def _check_cleanup(self, initial_keys: set[Key]) -> None:
         """Delete the user's objects, and check that those of the operator disappear too."""
 
-        def leaked_keys() -> list[Key]:
-            """List the remaining objects that the operator created and should have removed."""
+        def remaining_keys() -> list[Key]:
             creations = {
                 (change.key, change.revision)
                 for change in self.record.changes
                 if change.before is None
             }
             writes = ((key_of(line), line.version) for line in self.record.lines if is_write(line))
-            state = self._observer.state
             created_by_operator = {key for key, _ in creations.intersection(writes)}
-            remaining = (state.keys() & created_by_operator) - initial_keys
-            return sorted(key for key in remaining if not self._oracles.may_remain(key, state))
+            return sorted((self._observer.state.keys() & created_by_operator) - initial_keys)
+
+        def leaked_keys() -> list[Key]:
+            state = self._observer.state
+            return [key for key in remaining_keys() if not self._oracles.may_remain(key, state)]
 
         def describe_leak() -> str:
             keys = leaked_keys()
@@ -433,6 +441,7 @@ class OperatorRun(ClusterRun[Record]):
             await self._await_invariants(
                 finalizers=self._describe_stuck_deletion, no_leak=describe_leak
             )
+            self.record.remaining = tuple(remaining_keys())
             self.record.leaks = frozenset(key.resource for key in leaked_keys())
 
     def _comparison(self, oracles: Oracles) -> Callable[[], str]:
@@ -440,7 +449,8 @@ class OperatorRun(ClusterRun[Record]):
 
         @lru_cache(1)
         def difference(changes: int) -> str:
-            return oracles.difference(evolve(self.record, end=self._observer.state))
+            log = self._output.getvalue().decode(errors="replace")
+            return oracles.difference(evolve(self.record, end=self._observer.state, log=log))
 
         return lambda: difference(self._observer.changes)
 

@@ -43,6 +43,7 @@ from kube_actors.operators.search import (
     conclude,
     count_new,
     default_jobs,
+    note_gap,
     read_accepted,
     run_once,
     search,
@@ -131,6 +132,8 @@ def search_scenarios(
         )
         campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
         campaign.start(points)
+        if not points:
+            note_gap(verdict, test, wanted_faults=with_faults and budget > 0)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
@@ -215,6 +218,8 @@ class _Campaign:
         verdict.broken = result.broken
         verdict.missed = result.missed
         verdict.results = result.results
+        verdict.exempted.update(result.exemptions)
+        verdict.gap = result.gap
         verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
         self._progress(verdict, verdict.runs)
 
@@ -339,6 +344,7 @@ class _Campaign:
         """
         scenario = probe.scenario
         record = probe.record
+        self._verdict.exempted.update(probe.exempted)
         if probe.skipped:
             self._skipped[probe.skipped].append(scenario.name)
             return

@@ -44,6 +44,8 @@ class Judge:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         findings = self._findings(name, Plan(SEED, faults, replay), record)
+        if record.moments and not findings:
+            verdict.exempted.update(self.references[name].exempted(record))
         indexes = []
         for finding in findings:
             located = evolve(
@@ -71,8 +73,9 @@ class Judge:
             return [finding for finding in findings if finding.invariant not in new]
         if new == {"no-loss"} and len(findings) == 1 and reference.test.operator.real_time:
             # It does not depend on the mask, which would take many slow runs to learn.
-            confirmed = reference.confirm(plan, record, ()).confirmed
-            return [finding for finding in confirmed if finding.invariant in new]
+            outcome = reference.confirm(plan, record, ())
+            self._verdict.exempted.update(outcome.exempted)
+            return [finding for finding in outcome.confirmed if finding.invariant in new]
         baseline = baseline.reused() if baseline else self._scenario_baseline(reference.test)
         if baseline.usable:
             self._baselines[name] = baseline
@@ -81,6 +84,7 @@ class Judge:
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
         findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
         self._verdict.slow += result.slow
+        self._verdict.exempted.update(result.exemptions)
         for warning in result.warnings:
             if warning.faults:
                 add_finding(self._verdict.warnings, evolve(warning, scenario=name))

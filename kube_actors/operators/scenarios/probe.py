@@ -9,12 +9,23 @@ from itertools import accumulate, chain
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
+from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge import (
+    BOOKKEEPING,
+    BY_DESIGN,
+    NEEDS_SERVER,
+    NOT_REPEATED,
     ORACLE,
+    OTHER_INPUT,
+    SLOW,
     Mask,
     Sign,
     Unmet,
+    cannot_satisfy,
     compare_paths,
+    exempted_by_rerun,
+    exempted_in,
+    exempted_paths,
     has_consumed,
     index_of_cause,
     outside_calls,
@@ -44,6 +55,7 @@ class Probe:
         finding: A confirmed violation.
         warning: A difference from direct creation that may be intended.
         mask: The mask with what this scenario has taught.
+        exempted: What its runs showed, and why that is no finding.
     """
 
     scenario: Scenario
@@ -52,6 +64,7 @@ class Probe:
     finding: Diagnosis | None = None
     warning: Diagnosis | None = None
     mask: Mask | None = None
+    exempted: frozenset[Exempted] = frozenset()
 
 
 def failures(record: Record) -> list[str]:
@@ -77,14 +90,17 @@ class Prober:
         self._checkpoints = checkpoints
         self._unmet_goal_count = len(unmet_goals(own, len(test.steps)))
         self._known: Sequence[Diagnosis] = ()
+        self._exempted: set[Exempted] = set()
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
         """Run a scenario, and confirm a violation; in real time, unless its cause is ``known``."""
         self._known = known if self._test.operator.real_time else ()
+        self._exempted = set()
         try:
-            return self._probe(scenario)
+            probe = self._probe(scenario)
+            return evolve(probe, exempted=frozenset(self._exempted))
         except StepRejected:
             if scenario.name == OWN:
                 raise
@@ -100,17 +116,21 @@ class Prober:
         if direct and self._is_unsatisfiable(direct, scenario.direct):
             if scenario.fallback:
                 return self._probe(scenario.fallback)
+            self._exempted.add(Exempted(OTHER_INPUT, scenario.name))
             if scenario.mutation:
                 return Probe(scenario, skipped="the operator cannot satisfy")
             direct = None
         record = self._run(scenario.steps)
         if failures(record):
-            record = self._run(scenario.steps, longer=True)
+            hurried, record = record, self._run(scenario.steps, longer=True)
+            self._exempted.update(exempted_by_rerun(hurried, record))
+        self._exempted.update(exempted_in(record, self.mask))
         if failures(record):
             diagnosis = Diagnosis(failures(record)[0], (), record)
             # Without its server it cannot finish even the example, so a deletion may wait too.
             lacks_server = self._unmet_goal_count or self._user_run.refusals
             if diagnosis.invariant == "finalizers" and lacks_server and outside_calls(record):
+                self._exempted.add(Exempted(NEEDS_SERVER, diagnosis.text))
                 return Probe(scenario, record, warning=diagnosis)
             return Probe(scenario, record, finding=diagnosis)
         if direct is record:
@@ -131,7 +151,7 @@ class Prober:
         mask = self.mask
         finding, warning = self._compare(scenario, record, direct, mask)
         if finding and self._waits_for_server(scenario, record):
-            warning = _with_doubt(finding, "it may be waiting for its server")
+            warning = self._with_doubt(finding, NEEDS_SERVER, "it may be waiting for its server")
             finding = None
         located = evolve(finding, scenario=scenario.name) if finding and self._known else None
         is_new = not located or index_of_cause(self._known, located) is None
@@ -139,6 +159,7 @@ class Prober:
             mask = self._mask_for(scenario, direct)
             finding, warning = self._compare(scenario, record, direct, mask)
         if finding and is_new:
+            first = finding
             # A handler that is still failing may have asked for a long delay before its retry.
             failing = bool(unmet_goals(record, len(scenario.steps)))
             long_run = self._run(scenario.steps, longer=True, longest=failing)
@@ -146,12 +167,14 @@ class Prober:
                 direct = self._run(scenario.direct, longer=True)
             finding, warning = self._compare(scenario, long_run, direct, mask)
             if not finding:
+                self._exempted.add(Exempted(SLOW, first.text))
                 if failed := failures(long_run):  # Only this run has shown it.
                     warning = Diagnosis(failed[0], (), long_run)
+                    self._exempted.add(Exempted(NOT_REPEATED, warning.text))
                 # Runs with faults could not be compared with one that ended too early.
                 return Probe(scenario, warning=warning)
         if finding and (doubt := self._doubt(scenario, finding, direct)):
-            warning = _with_doubt(finding, doubt)
+            warning = self._with_doubt(finding, *doubt)
             finding = None
         # A fault that hides a step from the operator is not to blame for these differences.
         reported_fields = [
@@ -164,17 +187,29 @@ class Prober:
             scenario, record, finding=finding, warning=warning, mask=mask.hide(reported_fields)
         )
 
-    def _doubt(self, scenario: Scenario, finding: Diagnosis, direct: Record) -> str:
-        """Say why a confirmed difference from direct creation may be no bug, or return ""."""
+    def _doubt(
+        self, scenario: Scenario, finding: Diagnosis, direct: Record
+    ) -> tuple[Exemption, str] | None:
+        """Say why a confirmed difference from direct creation may be no bug."""
         if calls := outside_calls(finding.record) - outside_calls(direct):
-            return f"the update may need a real server: {', '.join(sorted(calls))}"
+            return NEEDS_SERVER, f"the update may need a real server: {', '.join(sorted(calls))}"
         stuck = None if finding.differences else _stuck(scenario, finding.record, direct)
         is_handler = stuck is not None and stuck.sign is Sign.FAILING_HANDLER
         if is_handler and not wrote_recently(finding.record, len(scenario.steps)):
-            return "it is not retried, so this may be only kopf's record of an undone change"
+            return (
+                BOOKKEEPING,
+                "it is not retried, so this may be only kopf's record of an undone change",
+            )
         if not self._is_offline and self._ignores_updates(scenario, finding.record):
-            return "it ignores most updates, which may be intended"
-        return ""
+            return BY_DESIGN, "it ignores most updates, which may be intended"
+        return None
+
+    def _with_doubt(self, finding: Diagnosis, exemption: Exemption, doubt: str) -> Diagnosis:
+        """Turn a finding into a warning."""
+        self._exempted.add(Exempted(exemption, finding.text))
+        record = evolve(finding.record, violations={})
+        record.violate(ORACLE, f"{finding.text}; {doubt}")
+        return evolve(finding, record=record)
 
     @cached_property
     def _is_offline(self) -> bool:
@@ -262,7 +297,7 @@ class Prober:
     def _is_unsatisfiable(self, record: Record, steps: Sequence[Step]) -> bool:
         if record is self._user_run or set(failures(record)) - {"quiescence"}:
             return False
-        return len(unmet_goals(record, len(steps))) > self._unmet_goal_count
+        return cannot_satisfy(record, len(steps), self._user_run, len(self._test.steps))
 
     def _compare(
         self, scenario: Scenario, changed: Record, direct: Record, mask: Mask
@@ -270,7 +305,10 @@ class Prober:
         """Return the finding and the warning, if any."""
         applied = [obj for step in scenario.direct for obj in step.applied]
         if _specs(changed, applied) != _specs(direct, applied):
-            return None, None  # A webhook or the operator has filled in fields, which then stayed.
+            # A webhook or the operator has filled in fields, which then stayed.
+            self._exempted.add(Exempted(OTHER_INPUT, scenario.name))
+            return None, None
+        self._exempted.update(exempted_paths(changed, direct, mask))
         errors, doubtful = compare_paths(changed, direct, mask)
         stuck = _stuck(scenario, changed, direct)
 
@@ -294,12 +332,6 @@ def _stuck(scenario: Scenario, changed: Record, direct: Record) -> Unmet | None:
     excluded = {Sign.LOGGED_LAST, *(unmet.sign for unmet in also_direct)}
     goals = unmet_goals(changed, len(scenario.steps))
     return next((unmet for unmet in goals if unmet.sign not in excluded), None)
-
-
-def _with_doubt(finding: Diagnosis, doubt: str) -> Diagnosis:
-    record = evolve(finding.record, violations={})
-    record.violate(ORACLE, f"{finding.text}; {doubt}")
-    return evolve(finding, record=record)
 
 
 def _specs(record: Record, applied: Sequence[Object]) -> dict[object, object]:

@@ -9,13 +9,14 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kube_actors.api.patterns import example_matches
+from kube_actors.operators.record import name_ends_with
 
 Schema = Mapping[str, Any]
 _DEPTH_MAX = 6
 _ENCODED_MIN = 4
 """A shorter word may be valid base64 by chance."""
 _QUANTITY = re.compile(r"(\d+)(m|[kMGT]|[KMGT]i|ms|s|h)?")
-_COUNT = re.compile(r"^size$|(replicas|count|instances|members|nodes|workers)$", re.IGNORECASE)
+_COUNT = "^size|replicas|count|instances|members|nodes|workers"
 _BY_FORMAT = {
     "date-time": ("2030-01-01T00:00:00Z", "2031-01-01T00:00:00Z"),
     "date": ("2030-01-01", "2031-01-01"),
@@ -63,7 +64,7 @@ def type_of(schema: Schema, value: Any) -> str:
 
 def names_namespaces(name: str) -> bool:
     """Check whether a field's name says that it holds one or more namespaces."""
-    return name.lower().endswith(("namespace", "namespaces"))
+    return name_ends_with(name, "namespaces?")
 
 
 def is_switch(name: str, value: Any) -> bool:
@@ -72,7 +73,7 @@ def is_switch(name: str, value: Any) -> bool:
 
 
 def _is_count(name: str, value: Any) -> bool:
-    return type(value) is int and bool(_COUNT.search(name))
+    return type(value) is int and name_ends_with(name, _COUNT)
 
 
 def implied_properties(value: Mapping[str, Any]) -> Schema:
@@ -105,7 +106,7 @@ def unsatisfiable_for(name: str, schema: Schema, value: Any) -> Iterator[Any]:
     """Yield values that a cluster cannot satisfy, such as more CPUs than any node has."""
     kind = type_of(schema, value)
     for pattern, proposal in _UNSATISFIABLE.items():
-        if re.search(pattern, name.lower()) and kind == type_of({}, proposal):
+        if name_ends_with(name, pattern) and kind == type_of({}, proposal):
             yield proposal
     if value is not None and kind == "integer":
         yield -1
@@ -129,7 +130,7 @@ def _numbers(name: str, schema: Schema, value: Any) -> Iterator[Any]:
     low, high = schema.get("minimum"), schema.get("maximum")
     step = schema.get("multipleOf", 1)
     if value is None:
-        value = schema.get("default", 8080 if name.lower().endswith("port") else step)
+        value = schema.get("default", 8080 if name_ends_with(name, "port") else step)
     # A large maximum is not tried: as a count of replicas it would take all the time.
     candidates = [value + step, value - step, value * 2]
     if low is not None:
@@ -159,7 +160,7 @@ def _strings(name: str, schema: Schema, value: Any) -> Iterator[str]:
             yield f"{number[1]}{int(number[2]) + 1}{number[3]}"
     yield from _BY_FORMAT.get(schema.get("format", ""), ())
     for pattern, values in _BY_NAME.items():
-        if re.search(pattern, name.lower()):
+        if name_ends_with(name, pattern):
             yield from values
     # A rule such as `self in ['a', 'b']` names the values that it accepts.
     for rule in schema.get("x-kubernetes-validations") or ():
@@ -205,7 +206,7 @@ def _objects(name: str, schema: Schema, value: dict[str, Any], depth: int) -> It
     if isinstance(entries, Mapping):
         key = "cpu" if name in ("requests", "limits") else "alpha"
         yield from ({**value, key: entry} for entry in values_for(key, entries, None, depth + 1))
-    elif re.search("(labels|annotations)$", name.lower()) and not schema.get("properties"):
+    elif name_ends_with(name, "labels|annotations") and not schema.get("properties"):
         yield {**value, "alpha": "beta"}
     elif not value:
         required = required_of(schema, depth)

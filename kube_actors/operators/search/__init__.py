@@ -4,6 +4,7 @@ Fault-free runs come first, and define the expected state. A run with faults tha
 cause is shrunk and confirmed before it becomes a finding.
 """
 
+from kube_actors.operators.search import confirmation
 from kube_actors.operators.search.acceptance import (
     add_accepted,
     conclude,
@@ -14,7 +15,13 @@ from kube_actors.operators.search.acceptance import (
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork
 from kube_actors.operators.search.confirmation import Attempt
-from kube_actors.operators.search.exploration import Progress, confirm, default_jobs, search
+from kube_actors.operators.search.exploration import (
+    Progress,
+    confirm,
+    default_jobs,
+    note_gap,
+    search,
+)
 from kube_actors.operators.search.single_run import (
     Expectations,
     check_start,
@@ -34,10 +41,12 @@ __all__ = [
     "check_start",
     "conclude",
     "confirm",
+    "confirmation",
     "count_new",
     "default_jobs",
     "draft_stand_ins",
     "is_accepted",
+    "note_gap",
     "read_accepted",
     "run_once",
     "search",

@@ -7,6 +7,7 @@ race, which is reported and then masked too, so that no fault is blamed for it.
 """
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from copy import copy
@@ -15,12 +16,18 @@ from math import inf
 
 from attrs import evolve
 
-from kube_actors.campaign import Round, run_rounds
+from kube_actors.campaign import Exempted, Round, run_rounds
 from kube_actors.operators.judge import (
     ORACLE,
+    VARIES,
     Mask,
     add_finding,
     compare_paths,
+    exempted_by_rerun,
+    exempted_in,
+    exempted_paths,
+    is_bookkeeping,
+    optional_failures,
     real_work,
     unfinished_work,
 )
@@ -47,7 +54,6 @@ from kube_actors.operators.record import (
     Timing,
     failures,
     field_rank,
-    is_annotation,
     is_custom,
     is_write,
     written,
@@ -176,9 +182,9 @@ class Baseline:
         self._mask_before_schedules: Mask | None = None
         self._tried_more_schedules = not self._doubles
         self._long_run_wait_s = 0.0
-        first, mask = make_first_run(self.cache, test, self._varying)
+        first, mask, exempted = make_first_run(self.cache, test, self._varying)
         self._runs = [first]
-        self.verdict = Verdict(first, mask, test=test, fault_free_runs=1)
+        self.verdict = Verdict(first, mask, test=test, fault_free_runs=1, exempted=exempted)
         self.usable = not failures(first)
         self._report(first)
         if self.usable:
@@ -193,12 +199,13 @@ class Baseline:
         verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
         self._timing = learn_timing(test, first, verdict.mask.matters)
         goals = unfinished_work(first, len(test.steps))
+        verdict.exempted.update(optional_failures(first, len(test.steps)))
         if goals and "goal" not in test.without:
             verdict.warnings.append(_finding("goal", describe_goals(goals), first))
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
-        if self._missed_work(runs[0]):
+        if self._has_fewer_objects(runs[0]) or self._missed_work(runs[0]):
             self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
         if (missed := self._missed_work(runs[0])) and "goal" not in test.without:
@@ -212,6 +219,17 @@ class Baseline:
             verdict.mask = verdict.mask.learn(first, runs[0])
         elif self.usable:
             self._compare(runs)
+
+    def _has_fewer_objects(self, record: Record) -> bool:
+        """Check whether a passing run ended before it made all that the first run's steps did."""
+        first = self._runs[0]
+        made = {work.key for work in real_work(first.moments) if not work.is_status}
+        resources = {key.resource for key in made & first.end.keys()}
+        expected, actual = (
+            Counter(key.resource for key in run.end if key.resource in resources)
+            for run in (first, record)
+        )
+        return bool(expected - actual) and not failures(record)
 
     def _missed_work(self, record: Record) -> str:
         """Name the resources that the first run's steps led to, but that a passing run lacks."""
@@ -263,13 +281,15 @@ class Baseline:
         late_s = last_change_s(test, record, verdict.mask.matters)
         if late_s > max(self._long_run_wait_s, self._timing.linger_s):
             self._run_long([0], 2 * late_s)
-        return any(
-            not self.differences(record, run) for run in (verdict.fault_free, self._long_run) if run
-        )
+        return not self.differences(record, verdict.fault_free) or self.ends_as_long_run(record)
 
     def ends_as_long_run(self, record: Record) -> bool:
         """Check, without a further run, whether a run ends as a longer fault-free one has."""
-        return self._long_run is not None and not self.differences(record, self._long_run)
+        if self._long_run is None or self.differences(record, self._long_run):
+            return False
+        late = self.differences(record, self.verdict.fault_free)
+        self.verdict.exempted.update(Exempted(VARIES, f"{key} {path}") for key, path, *_ in late)
+        return True
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
         """Detect fields in which the fault-free run is wrong, rather than the run ``record``.
@@ -288,6 +308,7 @@ class Baseline:
             return None, None
         errors, doubtful = compare_paths(fault_free, direct, verdict.mask)
         differences = (*errors, *doubtful)
+        verdict.exempted.update(exempted_paths(fault_free, direct, verdict.mask))
         verdict.mask = verdict.mask.hide(fields.union(difference[:2] for difference in differences))
         if not differences:
             return None, None
@@ -362,7 +383,9 @@ class Baseline:
     def _confirm_and_report(self, record: Record) -> Record:
         """Report a run's violations. Unless they are of safety, retry it with more time first."""
         if failures(record) - set(SAFETY):
-            (record,) = self._run([record.seed], extended(self.test, self._timing))
+            (rerun,) = self._run([record.seed], extended(self.test, self._timing))
+            self.verdict.exempted.update(exempted_by_rerun(record, rerun))
+            record = rerun
         self.verdict.fault_free_runs += 1
         self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
         self._report(record)
@@ -371,6 +394,7 @@ class Baseline:
     def _report(self, record: Record) -> None:
         """Add a run's violations to the verdict's findings or warnings, once per invariant."""
         verdict = self.verdict
+        verdict.exempted.update(exempted_in(record, verdict.mask))
         for name in record.violations:
             diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
             if all(finding.invariant != name for finding in diagnoses):
@@ -445,7 +469,7 @@ def _is_race(field: Field, values: list[str]) -> bool:
     key, path = field
     # The cluster's own controllers write the status of built-in objects.
     builtin_status = path.startswith(".status.") and not is_custom(key)
-    bookkeeping = "kopf" in path and is_annotation(path)
+    bookkeeping = is_bookkeeping(path, *(value.strip("'") for value in values))
     few_outcomes = len(set(values)) <= max(2, len(values) // 2)
     return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
 

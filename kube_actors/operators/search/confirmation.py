@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve, frozen
 
-from kube_actors.campaign import minimize
-from kube_actors.operators.judge import Cause, Mask
+from kube_actors.campaign import Exempted, minimize
+from kube_actors.operators.judge import NOT_REPEATED, SLOW, Cause, Mask, exempted_against
 from kube_actors.operators.plan import Faults, OperatorTest, Plan, extended
 from kube_actors.operators.record import SAFETY, Change, Record, Remark
 from kube_actors.operators.report import Diagnosis
@@ -33,6 +33,16 @@ class Outcome:
     confirmed: Sequence[Diagnosis] = ()
     unconfirmed: Sequence[Diagnosis] = ()
     recovery_s: float = 0.0
+
+    @property
+    def exempted(self) -> list[Exempted]:
+        """The violations that the reruns did not confirm."""
+        doubtful = {finding.invariant for finding in self.unconfirmed}
+        slow = self.record.violations.keys() - doubtful - set(SAFETY) if self.recovery_s else ()
+        return [
+            *(Exempted(NOT_REPEATED, finding.text) for finding in self.unconfirmed),
+            *(Exempted(SLOW, self.record.violations[name].text) for name in slow),
+        ]
 
 
 @frozen
@@ -100,6 +110,10 @@ class Attempt:
                 violation = evolve(record.violations[invariant], text=str(differences[0]))
                 current = evolve(record, violations=record.violations | {invariant: violation})
                 yield Diagnosis(invariant, injected, current, differences=tuple(differences))
+
+    def exempted(self, record: Record) -> Iterator[Exempted]:
+        """Yield what a run shows, also against ``fault_free``, without failing for it."""
+        return exempted_against(record, self.fault_free, self.mask, self.test)
 
     def _with_recurrence(
         self, repeated: list[Diagnosis], faults: Faults, reruns: int, made: Sequence[Record]

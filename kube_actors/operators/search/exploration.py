@@ -11,7 +11,7 @@ from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
-from kube_actors.operators.judge import Cause, Mask
+from kube_actors.operators.judge import Cause, Mask, find_gap
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -102,12 +102,25 @@ def search(
                 verdict.notes.append("an injection point was not reached: the others were tried")
                 plans = _plans(test, verdict, (), True, option)
                 runs.make([plan for plan in plans if plan.faults[0].fault in unreached], budget)
+            # A fix may remove every request that the fault could hit, and its test must then pass.
+            wanted_faults = verdict.runs > 1
         else:
-            runs.make(_plans(test, verdict, seeds, explore, option), budget, expired)
+            plans = _plans(test, verdict, seeds, explore, option)
+            runs.make(plans, budget, expired)
+            wanted_faults = bool(plans and budget)
+        note_gap(verdict, test, wanted_faults=wanted_faults)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
     return verdict
+
+
+def note_gap(verdict: Verdict, test: OperatorTest, *, wanted_faults: bool) -> None:
+    """Mark a finished search that proves nothing."""
+    injected = verdict.runs - verdict.missed
+    verdict.gap = find_gap(
+        test, verdict.fault_free, verdict.mask, wanted_faults=wanted_faults, injected=injected
+    )
 
 
 def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
@@ -278,11 +291,14 @@ class _Runs:
                 for confirmed in outcome.confirmed
                 for finding in self._unexcused(confirmed, plan)
             ]
+            verdict.exempted.update(outcome.exempted)
             if outcome.recovery_s:
                 verdict.slow.append(outcome.recovery_s)
             for finding in outcome.unconfirmed:
                 if not any(known.cause.explains(finding.cause) for known in verdict.warnings):
                     verdict.warnings.append(self._with_run_details(finding, plan))
+        if not findings:
+            verdict.exempted.update(attempt.exempted(record))
         indexes = [self._add_finding(finding, plan) for finding in findings]
         if any(finding.faults for finding in findings):
             verdict.broken += 1

@@ -4,7 +4,8 @@ from copy import copy
 
 from attrs import evolve
 
-from kube_actors.operators.judge import Mask
+from kube_actors.campaign import Exempted
+from kube_actors.operators.judge import VARIES, Mask, exempted_by_rerun
 from kube_actors.operators.plan import OperatorTest, extended, initial_timing, variant
 from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing, facts_of, failures
 from kube_actors.operators.run_cache import Cache
@@ -20,8 +21,8 @@ _CONSEQUENCES = {
 
 def make_first_run(
     cache: Cache, test: OperatorTest, varying: frozenset[str]
-) -> tuple[Record, Mask]:
-    """Return the first run, and a mask of its standing objects and the ``varying`` fields.
+) -> tuple[Record, Mask, set[Exempted]]:
+    """Return the first run, a mask of its standing objects and ``varying``, and its exemptions.
 
     Raises:
         InvalidTest: The test cannot be run.
@@ -29,16 +30,18 @@ def make_first_run(
     # Seed 0 comes later: the first run of a process is that in which libraries are imported.
     first = _first_run(cache, test)
     idle = test.steps and not first.wrote and "progress" not in test.without
+    exempted: set[Exempted] = set()
     if idle or failures(first) - set(SAFETY):
-        first = _first_run(cache, test, timing=extended(test, initial_timing(test)))
+        hurried, first = first, _first_run(cache, test, timing=extended(test, initial_timing(test)))
+        exempted.update(exempted_by_rerun(hurried, first))
     check_start(test, first)
     mask = Mask(test.ignore, varying, given=test.given).learn_standing(first)
     if first.leaks and not failures(first):
         first, mask = _without_standing_objects(cache, test, first, mask)
     restart_changed_state = "idempotent" in first.violations
     if restart_changed_state and _change_is_time_driven(cache, test, first, mask):
-        del first.violations["idempotent"]
-    return first, mask
+        exempted.add(Exempted(VARIES, first.violations.pop("idempotent").text))
+    return first, mask, exempted
 
 
 def cache_slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | None) -> str:

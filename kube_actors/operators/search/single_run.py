@@ -14,7 +14,7 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import Change, Key, Record, State, Timing, written
+from kube_actors.operators.record import Change, Key, Record, State, Timing
 from kube_actors.operators.report import describe_loss, describe_start_failure, describe_unmet
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
@@ -46,8 +46,7 @@ class Expectations:
         """Describe how the end of a run differs from that of ``fault_free``."""
         if self.fault_free is None:
             return ""
-        resources = written(record) | written(self.fault_free)
-        return next(map(str, self.mask.between(record, self.fault_free, resources)), "")
+        return next(map(str, self.mask.compare(record, self.fault_free)), "")
 
     def expecting(self, record: Record) -> "Expectations":
         """Return the expectations for which ``record`` is the fault-free run."""

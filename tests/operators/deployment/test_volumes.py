@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from kube_actors.operators import OperatorTest, read_deployment, search
-from kube_actors.operators.deployment.volumes import summarize
+from kube_actors.operators.deployment.volumes import summarize, unseen_mounts
 from tests.operators.scripts import ORDER, QUICK, manifests, script
 
 FORGETFUL = """
@@ -53,3 +53,38 @@ def test_file_comparison_ignores_timestamps_logs_and_binary_content(
     one: bytes, other: bytes, equal: bool
 ) -> None:
     assert (summarize(one) == summarize(other)) is equal
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("mount", "reason"),
+    [
+        ("/tmp", "files in its volume at /tmp are not compared"),
+        ("/shop-data", "do not count as work: /shop-data/order.log"),
+    ],
+)
+@pytest.mark.usefixtures("no_workloads")
+def test_an_operator_that_seems_to_write_nothing_is_told_which_files_do_not_count(
+    folder: Path, mount: str, reason: str
+) -> None:
+    main = """
+    for names in polls():
+        if "order" in names and os.path.isdir("/shop-data"):
+            open("/shop-data/order.log", "w").close()
+    """
+    container = {"volumeMounts": [{"name": "data", "mountPath": mount}]}
+    deployment = read_deployment(manifests(container, volumes=[{"name": "data", "emptyDir": {}}]))
+    test = OperatorTest(script(folder, main), deployment=deployment, steps=[ORDER], **QUICK)
+    text = str(search(test))
+    assert "it writes nothing" in text
+    assert reason in text
+
+
+@pytest.mark.parametrize(("is_process", "unseen"), [(False, ["/tmp"]), (True, ["/tmp", "/usr"])])
+def test_a_command_does_not_get_a_volume_where_the_machine_has_a_directory(
+    monkeypatch: pytest.MonkeyPatch, is_process: bool, unseen: list[str]
+) -> None:
+    monkeypatch.setattr("os.path.isdir", lambda path: path == "/usr")
+    mounts = [{"name": "data", "mountPath": path} for path in ("/tmp", "/usr", "/shop-data")]
+    spec = {"volumes": [{"name": "data"}], "containers": [{"volumeMounts": mounts}]}
+    assert unseen_mounts({"spec": spec}, is_process=is_process) == unseen

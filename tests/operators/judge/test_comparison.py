@@ -132,6 +132,9 @@ def test_kopf_results_are_compared_only_if_the_same_handlers_ran(log: str, paths
     record = run(obj("widgets", "a", status={"made": {"size": 3}, "size": 1}))
     expected.log = "Handler 'made' succeeded. Handler 'grown' succeeded."
     record.log = log
+    (key,) = expected.end
+    handled = {"metadata": {"annotations": {"kopf.zalando.org/last-handled-configuration": "{}"}}}
+    expected.moments.append(Moment(0, 2, Change(1, key, {"metadata": {}}, handled)))
     assert [difference.path for difference in Mask().compare(record, expected)] == paths
 
 

@@ -1,0 +1,73 @@
+"""The only reasons for which something that a run saw is not a finding.
+
+A verdict lists those that it needed. Each is tested beside the nearest true bug, in
+``tests/operators/test_exemptions.py``.
+"""
+
+from typing import Final
+
+from kube_actors.campaign import Exemption
+
+ISSUED: Final = Exemption(
+    "issued", "The value or name came from the clock or the cluster, or is generated anew."
+)
+VARIES: Final = Exemption(
+    "varies", "It also happens without faults: in another schedule, on a timer, or later."
+)
+HISTORY: Final = Exemption(
+    "history", "It records the way to the state: older entries, their order or their number."
+)
+BOOKKEEPING: Final = Exemption(
+    "bookkeeping", "It is kopf's or kubectl's record of how the object was handled."
+)
+LAPSED: Final = Exemption(
+    "lapsed-condition", "The condition was True and is now False, and the other run never set it."
+)
+IGNORED: Final = Exemption("ignored", "It matches a pattern of --ignore.")
+OPAQUE_FILE: Final = Exemption(
+    "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
+)
+OUTLIVES: Final = Exemption(
+    "outlives", "Such an object remains after the user's objects without faults too."
+)
+RESTARTED: Final = Exemption(
+    "restarted", "The operator exited, too seldom for a crash loop, and was restarted."
+)
+SLOW: Final = Exemption("slow", "The violation was gone when the run was repeated with more time.")
+NOT_REPEATED: Final = Exemption(
+    "not-repeated", "The violation did not happen again when the run was repeated."
+)
+NOT_SECRET: Final = Exemption(
+    "not-secret", "The logged value is a Secret's user name, host, database or public key."
+)
+OPTIONAL: Final = Exemption(
+    "optional", "A request or connection failed, and the operator did its work without it."
+)
+NEEDS_SERVER: Final = Exemption(
+    "needs-server", "The operator failed to connect to a server, or called into a simulated pod."
+)
+BY_DESIGN: Final = Exemption(
+    "by-design", "An update need not change this status or object, or the operator ignores most."
+)
+OTHER_INPUT: Final = Exemption(
+    "other-input", "The spec cannot be satisfied, or the two ways to it ended with other inputs."
+)
+
+EXEMPTIONS: Final = (
+    ISSUED,
+    VARIES,
+    HISTORY,
+    BOOKKEEPING,
+    LAPSED,
+    IGNORED,
+    OPAQUE_FILE,
+    OUTLIVES,
+    RESTARTED,
+    SLOW,
+    NOT_REPEATED,
+    NOT_SECRET,
+    OPTIONAL,
+    NEEDS_SERVER,
+    BY_DESIGN,
+    OTHER_INPUT,
+)

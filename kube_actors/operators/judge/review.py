@@ -1,0 +1,118 @@
+"""What a pass rests on: the exemptions that a run needed, and what they left to compare. Pure."""
+
+from collections.abc import Iterator, Sequence
+from enum import Enum, auto
+from fnmatch import fnmatchcase
+
+from kube_actors.campaign import Exempted
+from kube_actors.operators.judge.bookkeeping import incomparable_results
+from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked, loss
+from kube_actors.operators.judge.exemptions import (
+    BOOKKEEPING,
+    IGNORED,
+    ISSUED,
+    NOT_SECRET,
+    OPAQUE_FILE,
+    OUTLIVES,
+    RESTARTED,
+    SLOW,
+    VARIES,
+)
+from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import (
+    VOLUME_FILES,
+    Exited,
+    Key,
+    Record,
+    failures,
+    truncated,
+    written,
+)
+
+_REASON_MAX = 60
+
+
+def exempted_in(record: Record, mask: Mask) -> Iterator[Exempted]:
+    """Yield what one run shows, and what no invariant has counted against it."""
+    if "alive" not in record.violations:
+        exits = (remark for remark in record.remarks if isinstance(remark, Exited))
+        yield from (Exempted(RESTARTED, truncated(each.reason, _REASON_MAX)) for each in exits)
+    yield from (Exempted(NOT_SECRET, str(value)) for value in record.logged_names)
+    left = [key for key in record.remaining if key.resource not in record.leaks]
+    aliases = mask.names.aliases(record.objects, left) if left else {}
+    yield from (Exempted(OUTLIVES, str(alias)) for alias in aliases.values())
+
+
+def exempted_against(
+    record: Record, fault_free: Record, mask: Mask, test: OperatorTest
+) -> Iterator[Exempted]:
+    """Yield every way in which a run differs from the fault-free one without failing for it."""
+    yield from exempted_in(record, mask)
+    resources = written(record) | written(fault_free)
+    yield from exempted_differences(mask, record, fault_free, resources)
+    if incomparable_results(record, fault_free):
+        counted = mask.compare(record, fault_free)
+        for difference in mask.between(record, fault_free, resources):
+            if difference not in counted:
+                yield Exempted(BOOKKEEPING, f"{difference.key} {difference.path}")
+    yield from _exempted_files(record, fault_free, test.ignored_files)
+    steps = len(test.steps)
+    lost = loss(record, fault_free, steps) if test.operator.real_time else None
+    if lost and not loss(record, fault_free, steps, real_time=True):
+        yield Exempted(ISSUED, f"the name of the deleted {lost.key}")
+
+
+def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> Iterator[Exempted]:
+    """Yield the files whose bytes differ, although what is compared of them does not."""
+    for path in sorted({path for path, _ in record.files.items() ^ other.files.items()}):
+        key = Key("", VOLUME_FILES, "", path)
+        summary, other_summary = (run.end.get(key, {}).get("content") for run in (record, other))
+        if any(fnmatchcase(path, pattern) for pattern in ignored):
+            yield Exempted(IGNORED, str(key))
+        elif summary == other_summary:
+            is_text = summary is not None and summary.startswith("#")
+            yield Exempted(ISSUED if is_text else OPAQUE_FILE, str(key))
+
+
+def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
+    """Yield the violations of a run that its repetition with a longer wait does not have."""
+    for invariant in sorted(failures(record) - rerun.violations.keys()):
+        yield Exempted(SLOW, record.violations[invariant].text)
+
+
+def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
+    """Yield the fields and names that differ between the fault-free runs."""
+    yield from (Exempted(VARIES, field) for field in mask.learned)
+    compared = written(fault_free)
+    for resource, pattern in mask.names.patterns:
+        if resource in compared:
+            yield Exempted(ISSUED, f"{resource} {pattern}")
+
+
+def hides_all_work(mask: Mask, fault_free: Record, steps: int) -> bool:
+    """Check whether the operator worked on the ``steps``, but the mask leaves none of it."""
+    moments = [moment for moment in fault_free.moments if 0 < moment.step <= steps]
+    changes = [work.change for work in real_work(moments)]
+    objects = fault_free.objects
+    is_left = (change is None or is_checked(mask, change, objects) for change in changes)
+    return bool(changes) and not any(is_left)
+
+
+class Gap(Enum):
+    """A reason for which a search without findings is no pass."""
+
+    NO_FAULT = auto()
+    NOTHING_COMPARED = auto()
+
+
+def find_gap(
+    test: OperatorTest, fault_free: Record, mask: Mask, *, wanted_faults: bool, injected: int
+) -> Gap | None:
+    """Return why a search proves nothing, given the runs in which a fault was ``injected``."""
+    if wanted_faults and not injected:
+        return Gap.NO_FAULT
+    compares = injected and not (test.expect or test.always or "final-state" in test.without)
+    if compares and hides_all_work(mask, fault_free, len(test.steps)):
+        return Gap.NOTHING_COMPARED
+    return None

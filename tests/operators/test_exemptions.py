@@ -1,0 +1,356 @@
+"""Each exemption prevents a false alarm, and is named for it; the nearest true bug still fails.
+
+A case is a function of one flag, which turns the false alarm into the bug.
+"""
+
+import re
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, NamedTuple
+from unittest.mock import Mock, patch
+
+import anyio
+import pytest
+from attrs import evolve
+
+import kube_actors
+from kube_actors.campaign import Exempted, Exemption
+from kube_actors.faults import Traced
+from kube_actors.operators import Command, InjectionPoint, Mask, OperatorTest, Scenario
+from kube_actors.operators.deployment.volumes import summarize
+from kube_actors.operators.judge import exemptions
+from kube_actors.operators.judge.comparison import loss
+from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
+from kube_actors.operators.judge.review import exempted_against, exempted_in
+from kube_actors.operators.plan.ordering import Plan
+from kube_actors.operators.plan.steps import Step
+from kube_actors.operators.record import (
+    VOLUME_FILES,
+    Change,
+    Key,
+    LogLine,
+    Moment,
+    Record,
+    SecretValue,
+    Started,
+    StepTaken,
+)
+from kube_actors.operators.run.observer import Observer, is_credential
+from kube_actors.operators.run.supervisor import Supervisor
+from kube_actors.operators.scenarios.probe import Prober
+from kube_actors.operators.search import confirmation
+from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
+
+HANDLED = "kopf.zalando.org/last-handled-configuration"
+TIMES = ("2026-01-01T00:00:00Z", "2026-01-01T00:00:09Z")
+
+
+class Judged(NamedTuple):
+    is_finding: bool
+    exempted: Iterable[Exempted]
+
+
+Case = Callable[[bool], Judged]
+CASES: list[tuple[Exemption, Case]] = []
+
+
+def case_of(exemption: Exemption) -> Callable[[Case], Case]:
+    def register(case: Case) -> Case:
+        CASES.append((exemption, case))
+        return case
+
+    return register
+
+
+def a_test(**options: Any) -> OperatorTest:
+    return OperatorTest(Command("true", skip_idle=False), steps="wait 1s", **options)
+
+
+def compared(record: Record, expected: Record, mask: Mask | None = None, **options: Any) -> Judged:
+    test = a_test(**options)
+    mask = mask or Mask(test.ignore)
+    is_lost = loss(record, expected, 1, real_time=True) is not None
+    is_finding = bool(mask.compare(record, expected)) or is_lost
+    return Judged(is_finding, exempted_against(record, expected, mask, test))
+
+
+def probed(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Judged:
+    """Judge a generated scenario whose updates give one record, and its direct creation another."""
+    steps = [Step("create"), Step("update")]
+    mutation = Mock(field="spec.size", before={})
+    scenario = Scenario("change", steps, [Step("direct")], mutation)
+    prober = Prober(a_test(), example or writing(data(size="1")), Mask(), Mock())
+    vars(prober).update(
+        _run=lambda given, *_, **__: changed if given is steps else direct,
+        _steps_by_field=dict.fromkeys(("a", "b", "c"), steps),
+        **{"_reacted": lambda *_: True} | fakes,
+    )
+    probe = prober.probe(scenario)
+    return Judged(probe.finding is not None, probe.exempted)
+
+
+def confirmed(invariant: str, rerun: Record) -> Judged:
+    record = writing(data(size="1"))
+    record.violate(invariant, "it is wrong")
+    plan = Plan(0, (InjectionPoint("kill:operator", 1),), "")
+    with patch.object(confirmation, "run_once", lambda *_, **__: rerun):
+        outcome = confirmation.Attempt(a_test(), Record(0), Mask()).confirm(plan, record, ())
+    return Judged(bool(outcome.confirmed), outcome.exempted)
+
+
+@case_of(exemptions.ISSUED)
+def time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
+    one, other = (writing(data(until=time)) for time in TIMES)
+    return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
+
+
+@case_of(exemptions.ISSUED)
+def revision_of_the_same_object_or_of_another(bug: bool) -> Judged:
+    record = writing(data(), status(seen="101" if bug else "100"))
+    return compared(record, writing(data(), status(seen="200"), first=200))
+
+
+@case_of(exemptions.ISSUED)
+def deleted_object_with_a_generated_or_a_fixed_name(bug: bool) -> Judged:
+    obj = CONFIG, {"metadata": {} if bug else {"generateName": "s"}}
+    return compared(writing(obj, (CONFIG, None), obj), writing(obj))
+
+
+@case_of(exemptions.VARIES)
+def random_field_or_its_neighbour(bug: bool) -> Judged:
+    expected = writing(data(token="a", size="1"))
+    mask = Mask().learn(expected, writing(data(token="b", size="1")))
+    return compared(writing(data(token="c", size="2" if bug else "1")), expected, mask)
+
+
+@case_of(exemptions.HISTORY)
+def older_or_newest_entry(bug: bool) -> Judged:
+    def passing(*states: str) -> Record:
+        entries = [{"to": state, "at": TIMES[0]} for state in states]
+        return writing(*(status(past=entries[: count + 1]) for count in range(len(entries))))
+
+    return compared(
+        passing("ready", "error") if bug else passing("error", "ready"), passing("ready")
+    )
+
+
+@case_of(exemptions.HISTORY)
+def order_in_the_status_or_in_the_spec(bug: bool) -> Judged:
+    part = "spec" if bug else "status"
+    return compared(*(writing((WIDGET, {part: {"zones": list(each)}})) for each in ("ab", "ba")))
+
+
+@case_of(exemptions.HISTORY)
+def old_revision_or_old_config_map(bug: bool) -> Judged:
+    old = CONFIG._replace(resource="configmaps" if bug else "replicasets", name="old")
+    return probed(writing(data(), (old, {})), writing(data()))
+
+
+@case_of(exemptions.BOOKKEEPING)
+def copy_in_an_annotation_or_data_of_that_name(bug: bool) -> Judged:
+    def storing(text: str) -> Record:
+        stored = {HANDLED: text}
+        return writing((CONFIG, {"data": stored} if bug else {"metadata": {"annotations": stored}}))
+
+    return compared(storing("a"), storing("b"))
+
+
+@case_of(exemptions.BOOKKEEPING)
+def kopfs_annotation_or_one_that_mentions_kopf(bug: bool) -> Judged:
+    name = "kopf-demo.example.com/size" if bug else "kopf.zalando.org/made"
+    changed, direct = (writing((CONFIG, {"metadata": {"annotations": {name: x}}})) for x in "ab")
+    return probed(changed, direct)
+
+
+@case_of(exemptions.BOOKKEEPING)
+def handlers_result_after_merged_steps_or_only_another_log(bug: bool) -> Judged:
+    def handling(result: int, versions: str, log: str) -> Record:
+        annotated = ({"metadata": {"annotations": {HANDLED: each}}} for each in versions)
+        writes = ((WIDGET, each | {"status": {"made": result}}) for each in annotated)
+        return evolve(writing(*writes), log=log)
+
+    expected = handling(1, "ab", "Handler 'made' succeeded. Handler 'grown' succeeded.")
+    return compared(handling(3, "ab" if bug else "b", "Handler 'made' succeeded."), expected)
+
+
+@case_of(exemptions.BOOKKEEPING)
+def result_of_a_handler_that_a_restart_calls_or_of_another(bug: bool) -> Judged:
+    expected = evolve(writing(status(made=1)), log="Handler 'made' succeeded.")
+    record = writing(status(made=2 if bug else 1, resumed=True))
+    record.moments.append(Moment(0, 1, Started()))
+    record.log = f"{expected.log} Handler 'resumed' succeeded."
+    return compared(record, expected)
+
+
+@case_of(exemptions.LAPSED)
+def condition_that_was_true_or_never_was(bug: bool) -> Judged:
+    values = ("False",) if bug else ("True", "False")
+    return compared(writing(*(condition("Upgraded", each) for each in values)), writing(status()))
+
+
+@case_of(exemptions.LAPSED)
+def progressing_or_ready(bug: bool) -> Judged:
+    kind = "Ready" if bug else "Progressing"
+    return compared(writing(condition(kind, "True"), condition(kind, "False")), writing(status()))
+
+
+@case_of(exemptions.IGNORED)
+def ignored_field_or_its_neighbour(bug: bool) -> Judged:
+    record = writing(status(tries=2, size=2 if bug else 1))
+    return compared(record, writing(status(tries=1, size=1)), ignore="widgets.status.tries")
+
+
+@case_of(exemptions.OPAQUE_FILE)
+def binary_or_text_file(bug: bool) -> Judged:
+    def holding(text: str) -> Record:
+        content = summarize(text.encode() + (b"" if bug else b"\0"))
+        record = writing((Key("", VOLUME_FILES, "", "/data/a"), {"content": content}))
+        return evolve(record, files={"/data/a": text})
+
+    return compared(holding("one"), holding("other"))
+
+
+@case_of(exemptions.OUTLIVES)
+def object_of_the_operator_itself_or_of_a_step(bug: bool) -> Judged:
+    idle = Record(0, [Moment(0, int(bug), Change(1, CONFIG, None, {"metadata": {}}))])
+    mask = Mask().learn_standing(idle)
+    record = evolve(writing(data()), remaining=(CONFIG,))
+    return Judged(not mask.may_remain(CONFIG, record.end), exempted_in(record, mask))
+
+
+@case_of(exemptions.RESTARTED)
+def two_exits_or_a_crash_loop(bug: bool) -> Judged:
+    record = Record(0)
+
+    async def supervise() -> None:
+        exits = iter(range(3 if bug else 2))
+
+        async def run() -> str:
+            if next(exits, None) is None:
+                await anyio.sleep_forever()
+            return "exit code 1"
+
+        supervisor = Supervisor(Mock(life=lambda: Mock(run=run)), Observer(a_test(), record))
+        with anyio.move_on_after(10):
+            await supervisor.run()
+
+    kube_actors.run(supervise)
+    return Judged("alive" in record.violations, exempted_in(record, Mask()))
+
+
+@case_of(exemptions.SLOW)
+def late_recovery_or_none(bug: bool) -> Judged:
+    rerun = evolve(writing(data(size="3")), lasted_s=500)
+    if bug:
+        rerun.violate("expect", "it is wrong")
+    return confirmed("expect", rerun)
+
+
+@case_of(exemptions.NOT_REPEATED)
+def single_timeout_or_single_loss(bug: bool) -> Judged:
+    return confirmed("no-loss" if bug else "expect", writing(data(size="3")))
+
+
+def logging_value(name: str, value: str) -> Judged:
+    record = Record(0, logged_names=(SecretValue(name, Key("", "secrets", "n", "login")),))
+    return Judged(is_credential(name, value), exempted_in(record, Mask()))
+
+
+@case_of(exemptions.NOT_SECRET)
+def key_that_ends_with_the_word_or_with_its_letters(bug: bool) -> Judged:
+    return logging_value("mongodb" if bug else "mongo-db", "long-enough")
+
+
+@case_of(exemptions.NOT_SECRET)
+def address_without_or_with_a_password(bug: bool) -> Judged:
+    return logging_value("DATABASE", f"postgres://{'app:hunter2@' if bug else ''}db:5432/app")
+
+
+@case_of(exemptions.OPTIONAL)
+def forbidden_read_or_write(bug: bool) -> Judged:
+    record = writing(data())
+    line = Traced(at_s=0, verb="create" if bug else "list", resource="routes", code=403)
+    record.moments.append(Moment(0, 1, line))
+    return Judged(lack_of_progress(record, ()) is not None, optional_failures(record, 1))
+
+
+@case_of(exemptions.OPTIONAL)
+def endless_retry_of_a_ready_or_an_unready_object(bug: bool) -> Judged:
+    record = writing(status(stage="warming" if bug else "ready"))
+    record.refusals = [(at_s, "metrics:4317") for at_s in (20, 40, 60)]
+    return Judged(bool(unfinished_work(record, 1)), optional_failures(record, 1))
+
+
+@case_of(exemptions.NEEDS_SERVER)
+def refused_connection_or_a_log_line_about_one(bug: bool) -> Judged:
+    changed = writing(data(size="1"))
+    changed.log = "dial tcp database:5432: connection refused"
+    changed.refusals = [] if bug else [(1, "database:5432")]
+    return probed(changed, writing(data(size="2")))
+
+
+@case_of(exemptions.NEEDS_SERVER)
+def server_that_only_the_update_needs_or_both_ways(bug: bool) -> Judged:
+    changed = evolve(writing(data(size="1")), refusals=[(1, "database:5432")])
+    direct = evolve(writing(data(size="2")), refusals=changed.refusals if bug else [])
+    return probed(changed, direct)
+
+
+@case_of(exemptions.BY_DESIGN)
+def detail_of_the_status_or_its_health(bug: bool) -> Judged:
+    name = "readyReplicas" if bug else "updates"
+    return probed(writing(status(**{name: 1})), writing(status(**{name: 2})), writing(status()))
+
+
+@case_of(exemptions.BY_DESIGN)
+def operator_that_ignores_most_updates_or_one(bug: bool) -> Judged:
+    reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: bug}
+    return probed(writing(data(size="1")), writing(data(size="2")), **reactions)
+
+
+@case_of(exemptions.OTHER_INPUT)
+def logged_error_instead_of_the_work_or_beside_it(bug: bool) -> Judged:
+    direct = writing(status(), data(size="2")) if bug else writing(status())
+    direct.output = [LogLine(1, 0, "ERROR cannot report the metrics")]
+    return probed(writing(status(), data(size="1")), direct)
+
+
+@case_of(exemptions.OTHER_INPUT)
+def lost_object_of_the_user_or_of_the_operator(bug: bool) -> Judged:
+    changed = writing(data(), (CONFIG, None))
+    changed.moments.insert(0, Moment(0, 1, StepTaken("delete widget/a", is_deletion=True)))
+    return probed(changed, evolve(writing(data()), supplied=set() if bug else {CONFIG}))
+
+
+each_case = pytest.mark.parametrize(
+    ("exemption", "case"), CASES, ids=[f"{each.name}: {case.__name__}" for each, case in CASES]
+)
+
+
+@each_case
+def test_false_alarm_is_exempted_by_name(exemption: Exemption, case: Case) -> None:
+    is_finding, exempted = case(False)
+    assert not is_finding
+    assert exemption in {each.exemption for each in exempted}
+
+
+@each_case
+def test_nearest_true_bug_is_not_exempted(exemption: Exemption, case: Case) -> None:
+    assert case(True).is_finding
+
+
+def test_every_exemption_is_in_the_table_and_has_a_case() -> None:
+    defined = {each for each in vars(exemptions).values() if isinstance(each, Exemption)}
+    assert defined == set(exemptions.EXEMPTIONS) == {exemption for exemption, _ in CASES}
+
+
+def test_the_manual_lists_every_exemption_with_its_reason() -> None:
+    page = (Path(__file__).parents[2] / "docs" / "operator-verdicts.md").read_text("utf-8")
+    section = page.partition("## Exemptions")[2].partition("\n#")[0]
+    rows = re.findall(r"(?m)^\| `([a-z-]+)` \| ([^|]+) \|", section)
+    assert [(name, reason.replace("`", "")) for name, reason in rows] == [*exemptions.EXEMPTIONS]
+
+
+def test_equal_runs_need_no_exemption() -> None:
+    is_finding, exempted = compared(writing(data(at=TIMES[0])), writing(data(at=TIMES[0])))
+    assert (is_finding, list(exempted)) == (False, [])

@@ -1,0 +1,113 @@
+"""A pass names its exemptions, and needs a fault and something to compare."""
+
+import json
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+import pytest
+from click.testing import CliRunner
+
+from kube_actors.cli import main
+from kube_actors.operators import (
+    Command,
+    Diagnosis,
+    InvalidTest,
+    Mask,
+    OperatorTest,
+    Program,
+    Verdict,
+    junit_xml,
+    write_report,
+)
+from kube_actors.operators.judge.review import Gap, find_gap, hides_all_work
+from kube_actors.operators.record import COUNT, Record
+from kube_actors.operators.report.verdict import RunResult
+from kube_actors.testing.operator_search import OperatorSearch
+from tests.operators.records import CONFIG, data, status, writing
+from tests.operators.scripts import ORDER, QUICK, script
+from tests.operators.widgets import CRD, OPERATOR, widget
+
+STAMPS = """
+import random
+for names in polls():
+    if "order" in names and "result" not in names:
+        api(MAPS, {"metadata": {"name": "result"}, "data": {"token": random.randbytes(6).hex()}})
+"""
+UPDATES = (data(size="1"), data(size="2"))
+
+
+@pytest.mark.parametrize(
+    ("hidden", "options", "injected", "gap"),
+    [
+        ([], {}, 1, None),
+        ([], {}, 0, Gap.NO_FAULT),
+        ([".data.size"], {}, 1, None),  # That the object exists is still compared.
+        ([COUNT], {}, 1, Gap.NOTHING_COMPARED),
+        ([COUNT], {"expect": "{kind: ConfigMap}"}, 1, None),
+        ([COUNT], {"without": "final-state"}, 1, None),
+    ],
+)
+def test_a_pass_needs_a_fault_and_something_to_check(
+    hidden: list[str], options: Any, injected: int, gap: Gap | None
+) -> None:
+    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER], **options)
+    mask = Mask().hide([(CONFIG, path) for path in hidden])
+    assert find_gap(test, writing(*UPDATES), mask, wanted_faults=True, injected=injected) is gap
+
+
+@pytest.mark.parametrize(("field", "is_hidden"), [("beats", True), ("other", False)])
+def test_updates_of_only_an_ignored_field_leave_no_work_to_compare(
+    field: str, is_hidden: bool
+) -> None:
+    record = writing(status(beats=1), status(beats=2))
+    del record.moments[0]  # The user has created it.
+    assert hides_all_work(Mask((f"widgets.status.{field}",)), record, 1) == is_hidden
+
+
+def test_a_search_that_proves_nothing_is_green_in_no_format(tmp_path: Path) -> None:
+    verdict = Verdict(Record(0), Mask(), gap=Gap.NO_FAULT)
+    assert not verdict.passed
+    assert verdict.headline.startswith("the test proves nothing: no fault was injected")
+    assert "the test proves nothing" in write_report(verdict, tmp_path).read_text()
+    assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
+
+
+def test_junit_shows_a_finding_that_no_runs_case_has() -> None:
+    record = Record(0)
+    record.violate("path-independence", "it differs")
+    strict = Diagnosis("path-independence", (), record, run=1)
+    verdict = Verdict(Record(0), Mask(), [strict], results=[RunResult("", (), True)])
+    (failure,) = ElementTree.fromstring(junit_xml(verdict)).iter("failure")
+    assert failure.get("message") == "path-independence: it differs"
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_terminal_json_page_and_junit_name_the_same_exemption(folder: Path, tmp_path: Path) -> None:
+    script(folder, STAMPS)
+    (tmp_path / "order.yaml").write_text(ORDER)
+    words = ["test", "--python", str(folder / "main.py"), "--step", str(tmp_path / "order.yaml")]
+    words += ["--settle=3", "--schedules=1", "--jobs=1", "--no-cache", "--without=no-leak"]
+    words += ["--inject=api-status:500,step=1,verb=create,resource=configmaps", "--json"]
+    result = CliRunner().invoke(main, [*words, "--report", str(tmp_path / "report")])
+    assert result.exit_code == 0, result.output
+    subjects = {row["name"]: row["subjects"] for row in json.loads(result.stdout)["exemptions"]}
+    assert subjects["varies"] == ["configmaps default/result .data.token"]
+    assert "500" in subjects["restarted"][0]
+    files = [(tmp_path / "report" / name).read_text() for name in ("report.html", "junit.xml")]
+    for text in (result.stderr, *files):
+        assert "varies (configmaps default/result .data.token)" in text
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_time_that_ends_before_the_first_fault_is_no_pass(tmp_path: Path) -> None:
+    options = {"setup": CRD, "example": widget(size=3), **QUICK}
+    with pytest.raises(InvalidTest, match="proves nothing: no fault was injected"):
+        OperatorSearch()(Program(OPERATOR), time_s=0, **options)
+    (tmp_path / "one.json").write_text(json.dumps(widget(size=3)))
+    words = ["test", "--python", str(OPERATOR), "--setup", str(CRD), "--time=1ms", "--json"]
+    words += ["--example", str(tmp_path / "one.json"), "--settle=3", "--schedules=1", "--no-cache"]
+    result = CliRunner().invoke(main, words)
+    assert (result.exit_code, json.loads(result.stdout)["passed"]) == (2, False)
