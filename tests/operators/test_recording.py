@@ -2,6 +2,8 @@
 
 import shutil
 import subprocess
+import sys
+from unittest.mock import ANY
 
 import pytest
 import yaml
@@ -11,7 +13,15 @@ from hypothesis import strategies as st
 from kube_actors.api.patches import merge_patch
 from kube_actors.client import parse_condition
 from kube_actors.faults import Traced
-from kube_actors.operators import Key, OperatorTest, run_once
+from kube_actors.operators import (
+    Command,
+    Key,
+    OperatorTest,
+    Program,
+    read_deployment,
+    record_scenario,
+    run_once,
+)
 from kube_actors.operators.plan.steps import direct_steps, parse_steps
 from kube_actors.operators.scenario_recorder.changes import condition_of, patch_of
 from kube_actors.operators.scenario_recorder.scenario import _leave_out_unmet_waits, render
@@ -19,7 +29,9 @@ from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from tests.fork_server import offline_module
 from tests.operators.corpus import FOLDER, SETUP
+from tests.operators.deployment.test_pod import as_process
 from tests.operators.scripts import QUICK, script
+from tests.operators.widgets import CHART, OPERATOR, widget
 
 
 def config(name, metadata=(), **fields):
@@ -36,12 +48,12 @@ class Session:
         versions = self.transcript.versions.setdefault(Key("", "configmaps", "default", name), [])
         versions.append((self.revision, obj))
 
-    def call(self, verb, name="", stored=None, body=None, labels=""):
+    def call(self, verb, name="", stored=None, body=None, labels="", at_s=0):
         came = self.revision
         if stored or verb == "delete":
             self.store(name, stored)
         where = {"resource": "configmaps", "namespace": "default", "name": name}
-        line = Traced(at_s=0, verb=verb, code=200, version=self.revision, **where)
+        line = Traced(at_s=at_s, verb=verb, code=200, version=self.revision, **where)
         self.transcript.calls.append(Call(line, came, body, labels))
 
     def steps(self, *installed):
@@ -73,6 +85,7 @@ def test_writes_lose_what_only_the_recorded_cluster_knows():
         ),
         ({"phase": "Pending"}, {"phase": "Done"}, None),
         ({"tries": 1}, None, None),
+        ({"failed": False, "archived": True}, None, "jsonpath={.status.archived}=true"),
     ],
 )
 def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
@@ -83,6 +96,52 @@ def test_a_read_is_a_wait_if_it_shows_a_lasting_change(seen, later, condition):
     session.store("a", config("a", status=later or seen))
     waits = [f"wait configmaps/a {condition} -n default"] if condition else []
     assert session.steps()[1:] == waits
+
+
+@pytest.mark.parametrize(
+    ("read_s", "status", "write_s", "waits"),
+    [
+        (1, {}, 9, []),
+        (1, {}, 90, ["wait 90s"]),
+        (89, {"tries": 2}, 90, ["wait 90s"]),
+        (89, {"ready": 1}, 90, ["wait configmaps/a jsonpath={.status.ready}=1 -n default"]),
+        (30, {"ready": 1}, 90, [ANY, "wait 60s"]),
+    ],
+)
+@pytest.mark.parametrize("is_last", [False, True])
+def test_a_long_pause_is_a_wait_unless_a_condition_explains_it(
+    read_s, status, write_s, waits, is_last
+):
+    session = Session()
+    session.call("create", "a", config("a"), at_s=100)
+    session.store("a", config("a", status=status))
+    session.call("get", "a", at_s=100 + read_s)
+    session.transcript.ended_s = 100 + write_s
+    if not is_last:
+        session.call("create", "b", config("b"), at_s=100 + write_s)
+    assert session.steps()[1:] == waits + ([] if is_last else [{"apply": [config("b")]}])
+
+
+@pytest.mark.parametrize(
+    ("heading", "start"),
+    [
+        ("format: 1", "2026-01-01T00:"),
+        ("format: 2\ndate: 2031-05-06T07:08:00Z", "2031-05-06T07:09:"),
+        ("format: 2\ndate: 2031-05-06T09:08:00+02:00", "2031-05-06T07:09:"),
+    ],
+)
+def test_the_operator_and_the_cluster_start_at_the_date_of_the_scenario(
+    heading, start, folder, tmp_path
+):
+    (tmp_path / "s.yaml").write_text(f"{heading}\nsteps: [wait 1s]")
+    main = """
+    now = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime())
+    api(MAPS, {"metadata": {"name": "clock"}, "data": {"now": now}}), time.sleep(999)
+    """
+    end = run_once(OperatorTest(script(folder, main), steps=tmp_path / "s.yaml", **QUICK), 1).end
+    made = end[Key("", "configmaps", "default", "clock")]
+    assert made["data"]["now"].startswith(start)
+    assert made["metadata"]["creationTimestamp"].startswith(start)
 
 
 def test_a_new_label_is_awaited_by_its_escaped_key():
@@ -129,7 +188,10 @@ def test_a_saved_patch_turns_the_old_object_into_the_new(old, new):
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("format: 2\nsteps: [wait 1s]", "1: this version reads format 1"),
+        ("format: 3\nsteps: [wait 1s]", "1: this version reads formats up to 2"),
+        ("format: 1\ndate: 2030-01-01\nsteps: [wait 1s]", "2: `date` needs `format: 2`"),
+        ("format: 2\ndate: today\nsteps: [wait 1s]", "2: date: expected a time"),
+        ("date: 0001-01-01\nsteps: [wait 1s]", "1: date: expected a time"),
         ("format: 1\nstep: []", "2: expected `format` or `steps`"),
         ("steps:", "1: steps: expected a list"),
         ("steps:\n- wait 1s\n- aply: {}", "3: expected `apply: OBJECTS`"),
@@ -200,7 +262,10 @@ def test_a_recorded_kubectl_script_reveals_a_bug(tmp_path):
     options = "--fault conflict --settle 5 --schedules 1 --jobs 1 --findings 1 --no-cache"
     done = record(tmp_path, client, *options.split())
     assert done.returncode == 1, done.stderr
-    patch, wait = yaml.safe_load((tmp_path / "kube-actors-scenario.yaml").read_text())["steps"]
+    saved = yaml.safe_load((tmp_path / "kube-actors-scenario.yaml").read_text())
+    patch, wait = saved["steps"]
+    modified_s = (tmp_path / "kube-actors-scenario.yaml").stat().st_mtime
+    assert 0 <= modified_s - saved["date"].timestamp() < 600
     assert patch["patch"]["spec"] == {"size": 3}
     assert wait.startswith("wait configmaps/main-settings ")
     assert "\nfound " in done.stderr
@@ -229,6 +294,99 @@ def test_a_program_in_real_time_reaches_the_api_by_name_and_has_its_files(folder
     operator = script(folder, main, files={"/settings/name": "reached"}).in_real_time()
     run = run_once(OperatorTest(operator, **QUICK), 1)
     assert "reached" in {key.name for key in run.end}, run.log
+
+
+@pytest.mark.system
+def test_a_command_says_that_it_cannot_run_at_the_date_of_the_scenario(folder, tmp_path):
+    (tmp_path / "s.yaml").write_text("date: 2020-01-01\nsteps: [wait 1s]")
+    script(folder, "any(polls())")
+    command = Command([sys.executable, folder / "main.py"])
+    command.linger_s = 0
+    run = run_once(OperatorTest(command, steps=tmp_path / "s.yaml", settle_s=2), 1)
+    assert any("at the machine's date" in remark.text for remark in run.remarks)
+
+
+RAW_CLIENTS = """
+import asyncio, http.client
+
+def fetch(connection):
+    try:
+        connection.request("GET", "/")
+        return connection.getresponse().read().decode()
+    except OSError:
+        return "unreachable"
+
+async def fetch_async():
+    reader, writer = await asyncio.open_connection("idp.test", 80)
+    writer.write(b"GET / HTTP/1.1\\r\\nHost: idp.test\\r\\nConnection: close\\r\\n\\r\\n")
+    return (await reader.read()).split()[-1].decode()
+
+hosts = ("idp.test", "localhost:8200", "other.test", "192.0.2.1")
+print(*(fetch(http.client.HTTPConnection(host)) for host in hosts))
+print(fetch(http.client.HTTPSConnection("idp.test", context=TLS)), asyncio.run(fetch_async()))
+api(MAPS), time.sleep(999)
+"""
+
+
+@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
+def test_clients_that_use_no_proxy_reach_stand_ins_on_either_clock(folder, real_time):
+    rules = [{"url": "idp.test", "body": "idp"}, {"url": "localhost:8200", "body": "vault"}]
+    operator = script(folder, RAW_CLIENTS)
+    if real_time:
+        as_process()  # Skips the test on a machine without namespaces.
+        operator = operator.in_real_time()
+    log = run_once(OperatorTest(operator, stand_ins={"http": rules}, **QUICK), 0).log
+    assert log == "idp vault unreachable unreachable\nidp idp\n"
+
+
+RENDERED = "helm template widgets chart -n ops --include-crds --no-hooks | kubectl -n ops"
+
+
+@pytest.mark.system("kubectl", "helm")
+@pytest.mark.parametrize(
+    "installation",
+    [
+        "helm install widgets chart -n ops --create-namespace --no-hooks --wait",
+        "for _ in 1 2; do helm upgrade --install widgets chart -n ops --no-hooks; done",
+        f"kubectl create ns ops; {RENDERED} create -f -; kubectl create ns ops && exit 1",
+        f"{RENDERED} apply -f -",
+        f"{RENDERED} apply --server-side -f -",
+    ],
+    ids=["helm install", "helm upgrade", "create", "apply", "server-side apply"],
+)
+def test_a_client_may_install_the_operator_which_is_no_step(installation, tmp_path):
+    as_process()
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    # A client would have to install cert-manager first.
+    template = chart / "templates" / "operator.yaml"
+    documents = template.read_text().split("\n---\n")
+    template.write_text(
+        "\n---\n".join(each for each in documents if "kind: Certificate" not in each)
+    )
+    test = OperatorTest(Program(OPERATOR), deployment=read_deployment(chart, namespace="ops"))
+    (tmp_path / "one.yaml").write_text(yaml.safe_dump(widget(size=3)))
+    client = f"cd {tmp_path}; {installation}; kubectl -n ops create -f one.yaml"
+    recording = record_scenario(test, ["sh", "-ec", client], tmp_path / "s.yaml")
+    assert recording.exit_code == 0
+    steps = [step.text for step in parse_steps([tmp_path / "s.yaml"]) if not step.wait_s]
+    assert steps == ["apply widget/one"]
+
+
+@pytest.mark.system("kubectl")
+def test_a_recording_that_drafts_stand_ins_answers_every_call(folder, tmp_path):
+    main = """
+    any(polls()), urllib.request.urlopen("http://idp.test/users")
+    api(MAPS, {"metadata": {"name": "answered"}}), time.sleep(999)
+    """
+    script(folder, main)
+    client = (
+        "kubectl create configmap a; kubectl wait --for=create configmap/answered --timeout=20s"
+    )
+    words = ["test", "--python", str(folder / "main.py"), "--settle=5", "--save-stand-ins=new.yaml"]
+    command = [*offline_module("kube_actors"), *words, "--record", client]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert "idp.test/users" in (tmp_path / "new.yaml").read_text()
 
 
 def test_installed_objects_that_are_the_only_inputs_arrive_anew():

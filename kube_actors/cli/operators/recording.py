@@ -92,7 +92,10 @@ def _record(line: str, options: dict[str, Any]) -> Path:
         options["deployment"] = make_deployment(options)
         names = options.keys() & inspect.signature(operators.OperatorTest).parameters
         given = {name: options[name] for name in names if options[name] not in (None, ())}
+        if options["save_stand_ins"]:
+            given.setdefault("stand_ins", {})
         test = operators.OperatorTest(operator, **given)
+        test.drafts_stand_ins = bool(options["save_stand_ins"])
         echo("starting the operator in real time", err=True)
         recording = operators.record_scenario(test, ("/bin/sh", "-c", line), path, started)
     except operators.StartFailure as error:

@@ -14,7 +14,7 @@ from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, find_volatile
-from kube_actors.operators.runners import Operator, given_arguments
+from kube_actors.operators.runners import Operator, at_date, given_arguments
 from kube_actors.operators.stand_ins import read_script
 from kube_actors.serialization import read_document
 
@@ -103,7 +103,6 @@ class OperatorTest:
         self.schedules = schedules
         self.namespace = deployment.namespace if deployment else "default"
         account = account or (deployment.account if deployment else "")
-        self.operator = operator
         self.masters = masters
         self.nodes = nodes
         self.account = account
@@ -127,6 +126,9 @@ class OperatorTest:
         self.images: dict[str, Any] = _read_argument("images", _read_images, images or {})
         self.drafts_stand_ins = False
         self._plan(list(deployment.objects) if deployment else [], setup, steps, example)
+        # A recording begins with the steps of earlier ones, so the last date is that of all.
+        self.date_s = max((step.date_s for step in self.steps if step.date_s), default=None)
+        self.operator = at_date(operator, self.date_s)
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
         """Divide the objects between the set-up and the steps."""

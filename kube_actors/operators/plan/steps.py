@@ -4,17 +4,21 @@ import os
 import re
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.patches import merge_patch
 from kube_actors.client import Client, objects_of, parse_condition
 from kube_actors.serialization import Document, InputError, parse_duration, read_documents, shown
 
-SCENARIO_FORMAT = 1
+SCENARIO_FORMAT = 2
+_FIELDS = {1: ("format", "steps"), 2: ("format", "date", "steps")}
+_YEARS = range(2000, 2100)
+"""The certificates of a test are valid in these."""
 _DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
 _WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
 _WAIT_MAX_S = 7 * 86400
@@ -27,7 +31,8 @@ class Step:
     ``deleted`` is (kind, name, namespace), and ``awaited`` is (KIND/NAME, condition, namespace).
     After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
     ``patched`` holds merge patches, each with its object's kind and name. In the name of an object
-    that is patched, deleted or awaited, ``*`` stands for a generated part.
+    that is patched, deleted or awaited, ``*`` stands for a generated part. ``date_s`` is the Unix
+    time at which the step's scenario was recorded.
     """
 
     text: str
@@ -39,6 +44,7 @@ class Step:
     awaited: tuple[str, str, str | None] | None = None
     patched: Sequence[Object] = field(default=(), kw_only=True)
     subresource: str = field(default="", kw_only=True)
+    date_s: float | None = field(default=None, kw_only=True)
 
 
 def parse_steps(values: Iterable[Any]) -> list[Step]:
@@ -93,20 +99,36 @@ def _scenario_document(value: Any) -> Document | None:
 
 def _read_scenario(document: Document) -> list[Step]:
     fields = document.value
-    if fields.get("format", SCENARIO_FORMAT) != SCENARIO_FORMAT:
-        problem = f"this version reads format {SCENARIO_FORMAT}, not {shown(fields['format'])}"
+    version = fields.get("format", SCENARIO_FORMAT)
+    if version not in tuple(_FIELDS):
+        problem = f"this version reads formats up to {SCENARIO_FORMAT}, not {shown(version)}"
         raise document.error(problem, "format")
-    for key in fields.keys() - {"format", "steps"}:
-        raise document.error(f"expected `format` or `steps`, not {shown(key)}", key)
+    if "date" in fields and "date" not in _FIELDS[version]:
+        raise document.error("`date` needs `format: 2`", "date")
+    for key in fields.keys() - set(_FIELDS[version]):
+        expected = " or ".join(f"`{name}`" for name in _FIELDS[version])
+        raise document.error(f"expected {expected}, not {shown(key)}", key)
+    date_s = _read_date(document) if "date" in fields else None
     if not (isinstance(fields.get("steps"), list) and fields["steps"]):
         raise document.error("steps: expected a list with at least one step", "steps")
     steps = []
     for index, entry in enumerate(fields["steps"]):
         try:
-            steps.append(parse_entry(entry))
+            steps.append(evolve(parse_entry(entry), date_s=date_s))
         except (ValueError, StatusError) as error:
             raise document.error(str(error), "steps", index) from None
     return steps
+
+
+def _read_date(document: Document) -> float:
+    """Return a scenario's date as Unix time. Without a zone, it is in UTC."""
+    value = document.value["date"]
+    with suppress(ValueError):
+        date = datetime.fromisoformat(str(value))
+        if date.year in _YEARS:
+            return date.replace(tzinfo=date.tzinfo or UTC).timestamp()
+    problem = f"expected a time of this century, such as 2026-03-01T12:00:00Z, not {shown(value)}"
+    raise document.error(f"date: {problem}", "date")
 
 
 def _parse_step(value: Any) -> Step:

@@ -62,6 +62,7 @@ _SINGLE_MASTER_VIRTUAL = evolve(
     _SINGLE_MASTER, lease_duration_s=30.0, renew_deadline_s=20.0, retry_period_s=10.0
 )
 """Nothing competes for its Leases either, so it reacquires them at once after a restart."""
+_SAME_DATE_S = 3600.0
 _DELAYS: tuple[ApiFault, ...] = ("delay", "hold-event")
 _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 """The longest delay of a request and of a watch event, as shares of the quiet period."""
@@ -231,6 +232,8 @@ class OperatorRun(ClusterRun[Record]):
         if test.masters == 1:
             cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
         self.tasks.start_soon(observer.follow, cluster.store)
+        if test.date_s and abs(cluster.system.clock.now() - test.date_s) > _SAME_DATE_S:
+            observer.note("a command runs at the machine's date, not at that of the scenario")
         self._user = User(cluster.client, test, observer, self._faults)
         namespace, token = await self._user.prepare()
         directory = Path(self._directory)

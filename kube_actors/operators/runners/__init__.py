@@ -6,7 +6,7 @@ $KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
 
 from kube_actors.operators.runners.command import Command
 from kube_actors.operators.runners.loops import ForkableLoop
-from kube_actors.operators.runners.program import Program, runs_directory
+from kube_actors.operators.runners.program import Program, at_date, runs_directory
 from kube_actors.operators.runners.protocol import (
     Operator,
     OperatorInstance,
@@ -32,5 +32,6 @@ __all__ = [
     "Resumable",
     "Servers",
     "Stage",
+    "at_date",
     "given_arguments",
 ]

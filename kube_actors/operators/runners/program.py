@@ -6,6 +6,7 @@ import sys
 import warnings
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from kube_actors.operators.runners.command import Command, read_copies
 from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
 from kube_actors.operators.runners.protocol import (
+    Operator,
     OperatorInstance,
     Stage,
     environment_without,
@@ -40,6 +42,7 @@ from kube_actors.simulation.processes import (
 
 _KUBECONFIG = "/var/run/kube-actors/kubeconfig"
 """The same path in every run: clients read $KUBECONFIG when they are imported."""
+_TUNNEL_SCRIPT = Path(__file__).with_stem("tunnel_init")
 _NOT_INHERITED = ("KUBERNETES_", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "PYTEST_CURRENT_TEST")
 _POD_ENV = {
     "HOSTNAME": HOSTNAME,
@@ -77,6 +80,7 @@ class Program:
 
     quiet_s, settle_s, linger_s, pace = 2.0, 150.0, 65.0, 1.0
     real_time = False
+    _original: "Program"
 
     def __init__(
         self,
@@ -125,6 +129,7 @@ class Program:
             for path, content in (files or {}).items()
         }
         self._lines: set[int] = set()
+        self._date_s: float | None = None
 
     @property
     def is_function(self) -> bool:
@@ -139,9 +144,9 @@ class Program:
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on virtual time. Raises Nondeterminism if the operator cannot run there."""
-        self._epoch_s = epoch_of(seed)
+        self._epoch_s = epoch_of(seed, self._date_s)
         try:
-            host_guests(main, seed)
+            host_guests(main, seed, self._date_s)
         except ExceptionGroup as group:
             error: BaseException | None = group.subgroup(Unsupported)
             while isinstance(error, ExceptionGroup):
@@ -152,7 +157,7 @@ class Program:
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return the options of a cluster without sockets, on the seed's clock."""
-        return {"listen": None, "seed": seed, "clock": Clock(epoch_of(seed))}
+        return {"listen": None, "seed": seed, "clock": Clock(epoch_of(seed, self._date_s))}
 
     def life(self, stage: Stage) -> OperatorInstance:
         """Return a new instance of the operator."""
@@ -181,6 +186,16 @@ class Program:
         return f"lines of {Path(self._source.target).name} that never ran: {missed or 'none'}"
 
 
+def at_date(operator: Operator, date_s: float | None) -> Operator:
+    """Return an operator whose runs start at a Unix time. Only a ``Program`` has its own clock."""
+    if date_s is None or not isinstance(operator, Program):
+        return operator
+    dated = copy(operator)
+    dated._date_s = date_s
+    dated._original = operator  # The directory of its sandbox lasts as long as that does.
+    return dated
+
+
 def runs_directory(operator: object) -> str | None:
     """Return where the directories of an operator's runs must be made; None means anywhere.
 
@@ -195,9 +210,8 @@ class _RealTimeProgram(Command):
     def __init__(
         self, invocation: Invocation, env: Mapping[str, str], files: Mapping[str, bytes]
     ) -> None:
-        super().__init__(
-            invocation.operator_command(), env, skip_idle=False, sandbox=bool(invocation.sandbox)
-        )
+        command = invocation.operator_command(_TUNNEL_SCRIPT)
+        super().__init__(command, env, skip_idle=False, sandbox=bool(invocation.sandbox))
         self._files = files
 
     def life(self, stage: Stage) -> OperatorInstance:

@@ -37,6 +37,7 @@ def proxy_environment(stage: Stage, port: int) -> dict[str, str]:
         env
         | {name.lower(): value for name, value in env.items()}
         | dict.fromkeys(trust, str(authority))
+        | {"KUBE_ACTORS_PROXY_PORT": str(port)}  # For ``tunnel_init.py``.
     )
 
 

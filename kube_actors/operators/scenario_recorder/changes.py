@@ -9,6 +9,8 @@ from kube_actors.operators.record import find_volatile
 
 _KEPT_METADATA = ("name", "namespace", "labels", "annotations", "finalizers", "ownerReferences")
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+_MANAGED_BY = "app.kubernetes.io/managed-by"
+_RELEASE = ("meta.helm.sh/release-name", "meta.helm.sh/release-namespace")
 _WORD = re.compile(r"\w[\w.:/-]{0,39}", re.ASCII)
 _KEY = re.compile(r"[A-Za-z][\w./-]*", re.ASCII)
 _STATE = re.compile(r"(phase|state|status|ready|succeeded|replicas)$", re.IGNORECASE)
@@ -28,6 +30,26 @@ def patch_of(before: Object, after: Object) -> Object | None:
     """Return a merge patch with the object's kind and name, or None if nothing has changed."""
     difference = _difference(_portable(before), _portable(after))
     return _named(difference, after) if difference else None
+
+
+def with_release(obj: Object, name: str, namespace: str) -> Object:
+    """Return an object with the marks by which Helm knows it, unless it is of a release already."""
+    metadata = obj["metadata"]
+    marks = dict(zip(_RELEASE, (name, namespace), strict=True))
+    annotations = marks | (metadata.get("annotations") or {})
+    labels = (metadata.get("labels") or {}) | {_MANAGED_BY: "Helm"}
+    return obj | {"metadata": metadata | {"annotations": annotations, "labels": labels}}
+
+
+def adopted(before: Object, after: Object) -> Object:
+    """Return ``before`` with the marks of the Helm release that ``after`` belongs to, if any."""
+    name, namespace = map((after["metadata"].get("annotations") or {}).get, _RELEASE)
+    return with_release(before, name, namespace) if name and namespace else before
+
+
+def meets(obj: Object | None, condition: str) -> bool:
+    """Check an object against a result of ``condition_of``."""
+    return condition in _conditions(obj)
 
 
 def condition_of(before: Object | None, seen: Object | None, later: Object | None) -> str:
@@ -57,6 +79,8 @@ def _conditions(obj: Object | None) -> Iterator[str]:
         if _STATE.search(path):
             yield f"jsonpath={{{path}}}={value}"
     yield "create"
+    flags = {name: value for name, value in status.items() if value is True}
+    yield from (f"jsonpath={{{path}}}=true" for path, _ in _scalars(flags, ".status"))
     if obj["kind"] != "Secret":
         content = {"metadata": {"labels": obj["metadata"].get("labels")}}
         content |= {key: obj[key] for key in ("spec", "data") if key in obj}

@@ -6,12 +6,18 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from copy import copy
 from pathlib import Path
+from typing import Any
 
+from anyio.abc import SocketAttribute
 from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.api import StatusError
+from kube_actors.actor.tcp import listen_tcp
+from kube_actors.api import Object, StatusError
+from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver import Request, decode_body
+from kube_actors.apiserver.auth import kubeconfig, server_context
+from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
 from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
@@ -19,11 +25,14 @@ from kube_actors.host import exit_code, init_command
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
 from kube_actors.operators.run import OperatorRun
+from kube_actors.operators.scenario_recorder.adoption import Adoption
 from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 from kube_actors.operators.search import Expectations
+from kube_actors.serialization import ANY_FILE, write_output
 from kube_actors.store.messages import Watch
 
+_LOOPBACK = "127.0.0.1"
 _LINGER_S = 2.0
 """This run learns no timing, so a person need not wait for late writes."""
 
@@ -39,7 +48,10 @@ class ClientRun(OperatorRun):
     ) -> None:
         test = copy(test)
         test.operator = test.operator.in_real_time()
-        test.quiet_s, test.settle_s = test.operator.quiet_s, test.operator.settle_s
+        test.quiet_s = test.arguments.get("quiet_s", test.operator.quiet_s)
+        test.settle_s = max(
+            test.arguments.get("settle_s", 0), test.operator.settle_s, 2 * test.quiet_s
+        )
         test.without = frozenset(INVARIANTS) - {"alive"}
         super().__init__(
             test, 1, (), Expectations.of(test), Timing(test.settle_s, linger_s=_LINGER_S)
@@ -58,11 +70,40 @@ class ClientRun(OperatorRun):
         # A crash loop must not end a person's shell. The search will report it.
         self._test.without = frozenset(INVARIANTS)
         self.transcript.began = self._observer.revision
-        self.cluster.app.faults.listeners.append(self._on_event)
-        self.cluster.app.faults.request_listeners.append(self._on_request)
-        with temporary_kubeconfig() as kubeconfig:
-            self._started(self.cluster.write_kubeconfig(kubeconfig))
-            self.exit_code = await _run_client(self._command, kubeconfig)
+        self.transcript.date_s = self.cluster.system.clock.now() // 1
+        faults = self.cluster.app.faults
+        faults.listeners.append(self._on_event)
+        faults.request_listeners.append(self._on_request)
+        config = await self._serve_client()
+        with temporary_kubeconfig() as path:
+            self._started(write_output(path, dump_yaml(config), ANY_FILE, private=True))
+            try:
+                self.exit_code = await _run_client(self._command, path)
+            finally:
+                self.transcript.ended_s = faults.elapsed_s()
+
+    async def _serve_client(self) -> dict[str, Any]:
+        """Serve the API on a port for the client alone, and return its kubeconfig."""
+        keys = self.cluster.keys
+        authority = keys.authority.certificate_pem
+        deployment = self._test.deployment
+        own = deployment.objects if deployment else ()
+        trusted = {(obj["kind"], obj["metadata"].get("name")) for obj in own if _holds_trust(obj)}
+        installed = {
+            key: (obj["kind"], key.name) in trusted
+            for key, obj in self._observer.objects.items()
+            if key in self._observer.supplied
+        }
+        app = Adoption(self.cluster.app, installed)
+        listener = await listen_tcp(_LOOPBACK)
+
+        async def serve_client() -> None:
+            async with listener:
+                await serve(app, listener, tls=server_context(keys.server, authority))
+
+        self.tasks.start_soon(serve_client)
+        url = f"https://{_LOOPBACK}:{listener.extra(SocketAttribute.local_port)}"
+        return kubeconfig(url, authority, client=keys.admin)
 
     async def recover(self) -> None:
         """Let the last changes arrive."""
@@ -94,10 +135,16 @@ class ClientRun(OperatorRun):
             self.transcript.calls.append(Call(line, revision, body, labels))
 
 
-async def _run_client(command: Sequence[str], kubeconfig: Path) -> int:
+def _holds_trust(obj: Object) -> bool:
+    """Check for an object that has the test's certificates, without which its webhooks fail."""
+    is_certificate = obj["kind"] == "Secret" and "tls.key" in (obj.get("data") or ())
+    return is_certificate or str(obj["kind"]).endswith("WebhookConfiguration")
+
+
+async def _run_client(command: Sequence[str], config: Path) -> int:
     """Run a command on our terminal, with its output on stderr. Nothing of it outlives the call."""
     with ExitStack() as stack:
-        prefix, env = await run_in_thread(confine_to, kubeconfig, stack)
+        prefix, env = await run_in_thread(confine_to, config, stack)
         process = _start([*prefix, *command], env, stack)
         return exit_code(await run_in_thread(process.wait, abandon_on_cancel=True))
 

@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Callable, Sequence
+from copy import copy
+from datetime import UTC, datetime
 from pathlib import Path
 
 from attrs import frozen
@@ -16,6 +18,7 @@ from kube_actors.operators.plan import (
     variant,
 )
 from kube_actors.operators.report import describe_start_failure
+from kube_actors.operators.runners import at_date
 from kube_actors.operators.scenario_recorder.client_run import ClientRun
 from kube_actors.operators.scenario_recorder.translation import Entry, translate
 from kube_actors.operators.search import run_once
@@ -75,8 +78,9 @@ def record_scenario(
         record = run.execute()
     finally:
         entries = translate(run.transcript, test.deployment.objects if test.deployment else ())
+        date_s = run.transcript.date_s
         if _kept(entries):
-            write_output(path, render(entries), ANY_FILE, private=True)
+            write_output(path, render(entries, date_s), ANY_FILE, private=True)
         else:
             path.unlink()
     if run.exit_code is None:
@@ -85,14 +89,21 @@ def record_scenario(
         hint = "; ".join(_notes(entries)) or "it must use $KUBECONFIG, and create or change objects"
         raise InvalidTest(f"the command exited with {run.exit_code}, and took no step: {hint}")
     if any(map(_is_wait, _kept(entries))):
-        _leave_out_unmet_waits(test, entries)
-        write_output(path, render(entries), ANY_FILE, private=True)
+        dated = copy(test)
+        dated.date_s = date_s
+        dated.operator = at_date(test.operator, date_s)
+        _leave_out_unmet_waits(dated, entries)
+        write_output(path, render(entries, date_s), ANY_FILE, private=True)
     return Recording(run.exit_code, len(_kept(entries)), _notes(entries), record.log)
 
 
-def render(entries: Sequence[Entry]) -> str:
+def render(entries: Sequence[Entry], date_s: float | None = None) -> str:
     """Return the text of a scenario file, in which the steps that are left out are comments."""
-    lines, reason = [_HEADING, f"format: {SCENARIO_FORMAT}", "steps:"], ""
+    lines = [_HEADING, f"format: {SCENARIO_FORMAT}"]
+    if date_s is not None:
+        lines.append(f"date: {datetime.fromtimestamp(date_s, UTC):%Y-%m-%dT%H:%M:%SZ}")
+    lines.append("steps:")
+    reason = ""
     for entry in entries:
         if entry.left_out not in ("", reason):
             lines.append(f"# Left out: {entry.left_out}.")
@@ -120,7 +131,7 @@ def _kept(entries: Sequence[Entry]) -> list[Entry]:
 
 
 def _is_wait(entry: Entry) -> bool:
-    return isinstance(entry.step, str) and entry.step.startswith("wait ")
+    return isinstance(entry.step, str) and parse_entry(entry.step).awaited is not None
 
 
 def _notes(entries: Sequence[Entry]) -> list[str]:

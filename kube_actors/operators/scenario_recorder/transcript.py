@@ -28,12 +28,15 @@ class Call(NamedTuple):
 class Transcript:
     """The ``calls`` of a client that started at the store's revision ``began``.
 
-    ``versions`` has each object's states by revision, with None for a deletion.
+    ``versions`` has each object's states by revision, with None for a deletion. ``date_s`` is the
+    Unix time of the start, and ``ended_s`` is the end on the clock of the calls.
     """
 
     began: int = 0
     calls: list[Call] = Factory(list)
     versions: dict[Key, list[tuple[int, Object | None]]] = Factory(dict)
+    date_s: float | None = None
+    ended_s: float = 0.0
 
     def version(self, key: Key, revision: int) -> tuple[int, Object | None]:
         """Return an object's last change up to a revision."""

@@ -1,9 +1,11 @@
 """Turns a client's requests into the steps of a scenario. Pure.
 
 A write becomes its effect on the stored object, so it needs no resourceVersion or uid of the
-recorded cluster. Reads become a wait if they showed the client a change that it had not made.
+recorded cluster. Reads become a wait if they showed the client a change that it had not made,
+and a long pause becomes a wait for that time.
 """
 
+import math
 import sys
 from collections.abc import Iterable
 from typing import Any
@@ -14,10 +16,18 @@ from kube_actors.api import Object
 from kube_actors.faults import WRITES
 from kube_actors.operators.judge import Names
 from kube_actors.operators.record import NOISE, Key, is_custom, key_of
-from kube_actors.operators.scenario_recorder.changes import condition_of, manifest_of, patch_of
+from kube_actors.operators.scenario_recorder.changes import (
+    adopted,
+    condition_of,
+    manifest_of,
+    meets,
+    patch_of,
+)
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
 
 _TOGETHER_S = 1.0
+_PAUSE_MIN_S = 10.0
+"""A shorter pause may be the start of a program on a busy machine."""
 _HELM_RELEASE = "helm.sh/release.v1"
 _STREAMS = ("exec", "attach", "portforward", "proxy")
 _CLEAN_UP = "the client's clean-up; every run compares the state before it, and then cleans up"
@@ -69,7 +79,7 @@ class _Translation:
             reads = [each for each in self._reads if key_of(each.line) in keys]
             if reads == self._reads[-1:] and not line.verb.startswith("delete"):
                 del self._reads[-1:]  # Clients read an object once before they change it.
-            self._add_waits(call.revision)
+            self._add_waits(call.revision, line.at_s)
             for key in keys:
                 if line.verb.startswith("delete") or subresource == "eviction":
                     self._add_deletion(call, key)
@@ -78,7 +88,7 @@ class _Translation:
             self._last_write_s = line.at_s
 
     def finish(self) -> list[Entry]:
-        self._add_waits(sys.maxsize)
+        self._add_waits(sys.maxsize, self._transcript.ended_s)
         if self._clean_up_from is not None:
             for entry in self._entries[self._clean_up_from :]:
                 entry.left_out = entry.left_out or _CLEAN_UP
@@ -116,7 +126,7 @@ class _Translation:
             self._created.add(key)
             self._add_creation(manifest_of(call.body or after, after), call.line.at_s)
             self._clean_up_from = None
-        elif patch := patch_of(before, after):
+        elif patch := patch_of(adopted(before, after), after):
             patch["metadata"]["name"] = self._name(key)
             route = {"subresource": subresource} if subresource not in ("", "scale") else {}
             self._entries.append(Entry({"patch": patch, **route}))
@@ -129,18 +139,25 @@ class _Translation:
         else:
             self._entries.append(Entry({"apply": [manifest]}))
 
-    def _add_waits(self, until: int) -> None:
-        """Add a wait for each object read by name, and for the last change in each collection."""
+    def _add_waits(self, until: int, until_s: float) -> None:
+        """Add a wait for each object read by name, and for the last change in each collection.
+
+        The time from when the client saw these until ``until_s`` is a pause. It may have slept, or
+        waited for something that no condition describes.
+        """
         transcript = self._transcript
         groups: dict[Key, set[Key]] = {}
         newest: dict[Key, int] = {}
+        seen: dict[Key, list[tuple[float, Object | None]]] = {}
         for call in self._reads:
             request = key_of(call.line)._replace(name="") if call.line.event else key_of(call.line)
             for key in transcript.targets(call):
                 groups.setdefault(request, set()).add(key)
-                revision, _ = transcript.version(key, call.line.version or call.revision)
+                revision, state = transcript.version(key, call.line.version or call.revision)
+                seen.setdefault(key, []).append((call.line.at_s, state))
                 newest[key] = max(revision, newest.get(key, 0))
         self._reads.clear()
+        paused_s = self._last_write_s
         for group in groups.values():
             waits = []
             for key in sorted(group, key=newest.__getitem__):
@@ -151,8 +168,14 @@ class _Translation:
                 # Other objects may match the same wildcard.
                 is_ambiguous = condition == "delete" and self._name(key) != key.name
                 if condition and not (is_leaving or is_ambiguous or self._is_installation(key)):
-                    waits.append(Entry(self._command("wait", key, condition)))
-            self._entries += waits[-1:]
+                    met_s = min(at_s for at_s, obj in seen[key] if meets(obj, condition))
+                    waits.append((Entry(self._command("wait", key, condition)), met_s))
+            for entry, met_s in waits[-1:]:
+                self._entries.append(entry)
+                paused_s = max(paused_s, met_s)
+        has_steps = not all(entry.left_out for entry in self._entries)
+        if has_steps and until_s - paused_s >= _PAUSE_MIN_S:
+            self._entries.append(Entry(f"wait {math.ceil(until_s - paused_s)}s"))
 
     def _is_installation(self, key: Key) -> bool:
         obj = self._transcript.last(key)

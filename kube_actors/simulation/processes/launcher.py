@@ -26,7 +26,8 @@ _REAL_TIME_MAIN = """
 import sys
 del sys.path[: sys.path[0] == ""]
 import os, runpy
-_, launcher, directory, search_path, flag, target, *arguments = sys.argv
+_, prelude, launcher, directory, search_path, flag, target, *arguments = sys.argv
+runpy.run_path(prelude, run_name="__main__")
 functions = runpy.run_path(launcher)
 os.chdir(directory or ".")
 sys.path.insert(0, search_path)
@@ -59,12 +60,12 @@ class Invocation:
         """Return this with more arguments at the end."""
         return evolve(self, arguments=(*self.arguments, *more))
 
-    def operator_command(self) -> list[str]:
-        """Return the command that runs this as an operator in an ordinary process."""
+    def operator_command(self, prelude: Path) -> list[str]:
+        """Return the command that runs a script, and then this operator, in an ordinary process."""
         flag = "-m" if self.is_module else "-c" if self.is_code else ""
         places = (str(_SHIM_MAIN.with_stem("main_module")), self.directory, self.search_path)
         program = (flag, self.target, *self.arguments)
-        return [self.interpreter, "-c", _REAL_TIME_MAIN, *places, *program]
+        return [self.interpreter, "-c", _REAL_TIME_MAIN, str(prelude), *places, *program]
 
 
 def parse_invocation(
