@@ -22,13 +22,13 @@ from kube_actors.operators import (
     Program,
     Record,
     Verdict,
-    checkpoints,
     read_deployment,
     run_once,
     search,
     search_scenarios,
 )
 from kube_actors.operators.plan.definition import variant
+from kube_actors.operators.search import checkpoints
 from kube_actors.operators.search.checkpoints import Checkpoints, can_fork, worthwhile_steps
 from tests.operators import widgets
 from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test

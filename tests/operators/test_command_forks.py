@@ -6,19 +6,12 @@ from unittest.mock import Mock
 import pytest
 from anyio._backends import _asyncio
 
-from kube_actors.operators import (
-    Command,
-    InjectionPoint,
-    OperatorTest,
-    checkpoints,
-    confirmation,
-    read_deployment,
-    run_once,
-)
+from kube_actors.operators import Command, InjectionPoint, OperatorTest, read_deployment, run_once
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.record import Record, Timing
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.probe import Prober
+from kube_actors.operators.search import checkpoints, confirmation
 from kube_actors.operators.search.exploration import default_jobs
 from tests.operators.deployment.test_pod import EXPECTED, as_process
 from tests.operators.widgets import manifests, widget
@@ -83,6 +76,8 @@ def test_violation_in_only_the_long_run_is_a_warning(monkeypatch: pytest.MonkeyP
         prober, "_run", lambda *_, longer=False, **__: crashed if longer else Record(0)
     )
     monkeypatch.setattr(prober, "_is_unsatisfiable", lambda *_: False)
-    monkeypatch.setattr(prober, "_compare", lambda _, run, *__: (run is not crashed, None))
+    monkeypatch.setattr(
+        prober, "_compare", lambda _, run, *__: (None if run is crashed else Mock(), None)
+    )
     probe = prober.probe(Scenario("rollback", [Mock()], [Mock()]))
     assert (probe.finding, probe.warning and probe.warning.invariant) == (None, "alive")

@@ -194,6 +194,15 @@ def progressing_or_ready(bug: bool) -> Judged:
     return compared(writing(condition(kind, "True"), condition(kind, "False")), writing(status()))
 
 
+@case_of(exemptions.LAPSED)
+def condition_of_a_pod_from_the_kubelet_or_from_the_operator(bug: bool) -> Judged:
+    pod = Key("", "pods", "n", "a")
+    record = writing((pod, condition("Gate", "False")[1]))
+    line = Traced(at_s=0, verb="patch", resource="pods/status" if bug else "pods", code=200)
+    record.moments.append(Moment(0, 1, line))
+    return compared(record, writing((pod, {})))
+
+
 @case_of(exemptions.IGNORED)
 def ignored_field_or_its_neighbour(bug: bool) -> Judged:
     record = writing(status(tries=2, size=2 if bug else 1))

@@ -41,7 +41,9 @@ from kube_actors.operators.record import (
     differing,
     field_rank,
     fields_of,
+    is_custom,
     is_successful_write,
+    is_write,
     key_of,
     mask_volatile,
     written,
@@ -435,18 +437,19 @@ def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> b
     """Check for a field of a condition that one run has set and cleared, and the other never set.
 
     A condition such as Progressing ends as False if it was ever true. One such as Ready does not
-    lapse: False is a failure.
+    lapse: False is a failure. Those that the cluster's own controllers set are not the operator's.
     """
-    condition = _CONDITION.match(path)
-    if not condition or condition[1] in GOOD_CONDITIONS:
+    if not (condition := _CONDITION.match(path)):
         return False
     status = f"{condition[0]}.status"
     if {fields.get(status) for fields, _ in ends} != {"False", None}:
         return False
-    return any(
+    (record,) = (record for fields, record in ends if status in fields)
+    writes = (line.resource for line in record.lines if is_write(line))
+    if not is_custom(key) and f"{key.resource}/status" not in writes:
+        return True
+    return condition[1] not in GOOD_CONDITIONS and any(
         (status, "True") in fields_of(change.before)
-        for fields, record in ends
-        if status in fields
         for change in record.changes
         if all(map(fnmatchcase, change.key, key))
     )

@@ -21,7 +21,8 @@ BOOKKEEPING: Final = Exemption(
     "bookkeeping", "It is kopf's or kubectl's record of how the object was handled."
 )
 LAPSED: Final = Exemption(
-    "lapsed-condition", "The condition was True and is now False, and the other run never set it."
+    "lapsed-condition",
+    "A False condition that the other run lacks was True before, or is the cluster's own.",
 )
 IGNORED: Final = Exemption("ignored", "It matches a pattern of --ignore.")
 OPAQUE_FILE: Final = Exemption(

@@ -60,7 +60,7 @@ def exempted_against(
     steps = len(test.steps)
     lost = loss(record, fault_free, steps) if test.operator.real_time else None
     if lost and not loss(record, fault_free, steps, real_time=True):
-        yield Exempted(ISSUED, f"the name of the deleted {lost.key}")
+        yield Exempted(ISSUED, str(lost.key))
 
 
 def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> Iterator[Exempted]:

@@ -4,7 +4,7 @@ Fault-free runs come first, and define the expected state. A run with faults tha
 cause is shrunk and confirmed before it becomes a finding.
 """
 
-from kube_actors.operators.search import confirmation
+from kube_actors.operators.search import baseline, checkpoints, confirmation
 from kube_actors.operators.search.acceptance import (
     add_accepted,
     conclude,
@@ -37,8 +37,10 @@ __all__ = [
     "Progress",
     "SEED",
     "add_accepted",
+    "baseline",
     "can_fork",
     "check_start",
+    "checkpoints",
     "conclude",
     "confirm",
     "confirmation",

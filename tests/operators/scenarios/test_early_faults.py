@@ -10,8 +10,9 @@ import yaml
 
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
-from kube_actors.operators import OperatorTest, Program, Verdict, baseline, search, search_scenarios
+from kube_actors.operators import OperatorTest, Program, Verdict, search, search_scenarios
 from kube_actors.operators.scenarios import campaign
+from kube_actors.operators.search import baseline
 from tests.operators.corpus import SETUP
 from tests.operators.test_verdicts import Reconcile, child, polling
 
