@@ -18,7 +18,7 @@ from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
 from kube_actors.operators import Command, InjectionPoint, Mask, OperatorTest, Scenario
 from kube_actors.operators.deployment.volumes import summarize
-from kube_actors.operators.judge import exemptions
+from kube_actors.operators.judge import Drift, exemptions
 from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
 from kube_actors.operators.judge.review import exempted_against, exempted_in
@@ -34,6 +34,7 @@ from kube_actors.operators.record import (
     SecretValue,
     Started,
     StepTaken,
+    Timing,
 )
 from kube_actors.operators.run.observer import Observer, is_credential
 from kube_actors.operators.run.supervisor import Supervisor
@@ -329,6 +330,20 @@ def lost_object_of_the_user_or_of_the_operator(bug: bool) -> Judged:
     changed = writing(data(), (CONFIG, None))
     changed.moments.insert(0, Moment(0, 1, StepTaken("delete widget/a", is_deletion=True)))
     return probed(changed, evolve(writing(data()), supplied=set() if bug else {CONFIG}))
+
+
+@case_of(exemptions.NEVER_REPAIRED)
+def deleted_object_that_stays_away_or_returns_at_a_restart(bug: bool) -> Judged:
+    record = writing(data(), (CONFIG, None), *([data()] if bug else []))
+    steps = (1, 1, 2, 2, 4, 4)
+    record.moments = [
+        each._replace(step=at) for each, at in zip(record.moments, steps, strict=False)
+    ]
+    scenario = Scenario("drift", [Step("create"), Step("delete")], drift=Drift(CONFIG))
+    prober = Prober(a_test(), evolve(writing(data()), timing=Timing(1, 1)), Mask(), Mock())
+    vars(prober).update(_run=lambda *_, **__: record)
+    probe = prober.probe(scenario)
+    return Judged(probe.finding is not None, probe.exempted)
 
 
 each_case = pytest.mark.parametrize(

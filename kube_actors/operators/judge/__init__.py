@@ -8,10 +8,12 @@ from kube_actors.operators.judge import exemptions
 from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.causes import Cause
 from kube_actors.operators.judge.comparison import Loss, Mask, loss
+from kube_actors.operators.judge.drift import DRIFT, Drift, is_repaired
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
     BY_DESIGN,
     NEEDS_SERVER,
+    NEVER_REPAIRED,
     NOT_REPEATED,
     OTHER_INPUT,
     SLOW,
@@ -51,11 +53,14 @@ __all__ = [
     "BOOKKEEPING",
     "BY_DESIGN",
     "Cause",
+    "DRIFT",
+    "Drift",
     "Failure",
     "Gap",
     "Loss",
     "Mask",
     "NEEDS_SERVER",
+    "NEVER_REPAIRED",
     "NOT_REPEATED",
     "Names",
     "ORACLE",
@@ -79,6 +84,7 @@ __all__ = [
     "has_consumed",
     "index_of_cause",
     "is_bookkeeping",
+    "is_repaired",
     "lack_of_progress",
     "loss",
     "optional_failures",

@@ -53,6 +53,9 @@ BY_DESIGN: Final = Exemption(
 OTHER_INPUT: Final = Exemption(
     "other-input", "The spec cannot be satisfied, or the two ways to it ended with other inputs."
 )
+NEVER_REPAIRED: Final = Exemption(
+    "never-repaired", "The operator's object was deleted or edited, and no restart repairs it."
+)
 
 EXEMPTIONS: Final = (
     ISSUED,
@@ -71,4 +74,5 @@ EXEMPTIONS: Final = (
     NEEDS_SERVER,
     BY_DESIGN,
     OTHER_INPUT,
+    NEVER_REPAIRED,
 )

@@ -32,7 +32,7 @@ class Step:
     After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
     ``patched`` holds merge patches, each with its object's kind and name. In the name of an object
     that is patched, deleted or awaited, ``*`` stands for a generated part. ``date_s`` is the Unix
-    time at which the step's scenario was recorded.
+    time at which the step's scenario was recorded. A step that ``restarts`` kills the operator.
     """
 
     text: str
@@ -45,6 +45,7 @@ class Step:
     patched: Sequence[Object] = field(default=(), kw_only=True)
     subresource: str = field(default="", kw_only=True)
     date_s: float | None = field(default=None, kw_only=True)
+    restarts: bool = field(default=False, kw_only=True)
 
 
 def parse_steps(values: Iterable[Any]) -> list[Step]:

@@ -21,6 +21,7 @@ INVARIANTS: Mapping[str, str] = {
     "final-state": "the final state is the same as without faults",
     "race": "without faults, every schedule leads to the same final state",
     "path-independence": "reaching a spec through changes ends as creating it directly does",
+    "drift": "the operator repairs its objects if someone deletes or edits them",
     "no-loss": "the operator deletes no surviving object more often than without faults",
     "quiescence": "the operator stops writing when nothing changes",
     "idempotent": "a restarted operator changes nothing",

@@ -255,6 +255,7 @@ class Verdict:
                 "always": test.always,
                 "race": self.fault_free_runs > 1,
                 "path-independence": test.example,
+                "drift": test.example,
                 **dict.fromkeys(("final-state", "no-loss"), self.runs),
                 **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
             }

@@ -358,6 +358,8 @@ class OperatorRun(ClusterRun[Record]):
         observer.remark(StepTaken(step.text, is_deletion=bool(step.deleted)))
         injector.begin(step.text)
         began_s = observer.elapsed_s
+        if step.restarts:
+            self._supervisor.kill()
         await self._user.take(step)
         injector.taken()
         waited_s = observer.elapsed_s - began_s if step.wait_s or step.awaited else 0.0

@@ -22,6 +22,7 @@ from kube_actors.operators.plan import (
 from kube_actors.operators.record import Record
 from kube_actors.operators.report import Verdict, abbreviate
 from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
     MID_RECONCILE,
     OWN,
@@ -64,7 +65,11 @@ def list_scenarios(test: OperatorTest) -> list[Scenario]:
     _require_example(test)
     first = run_once(test, 1)
     check_start(test, first)
-    return generate(test, first.end)
+    return _all_scenarios(test, first, Mask().learn_volatile([first]))
+
+
+def _all_scenarios(test: OperatorTest, own: Record, mask: Mask) -> list[Scenario]:
+    return [*generate(test, own.end), *drift_scenarios(test, own, mask.names)]
 
 
 def search_scenarios(
@@ -120,7 +125,8 @@ def search_scenarios(
     _name_own_scenario(verdict)
     if baseline.usable:
         selected = select_scenarios(
-            generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
+            _all_scenarios(test, verdict.fault_free, verdict.mask),
+            patterns or [OWN if points else "*"],
         )
         limits = Budget(
             findings=lambda: count_new(verdict, accepted_ids),

@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 from kube_actors.api import Kind, Object
 from kube_actors.api.definitions import served_kinds
 from kube_actors.campaign import suggestion
+from kube_actors.operators.judge import Drift
 from kube_actors.operators.plan import InvalidTest, OperatorTest, Step, direct_steps
 from kube_actors.operators.record import State
 from kube_actors.operators.scenarios.mutations import Mutation, mutations_of
@@ -29,6 +30,7 @@ class Scenario:
         direct: The steps that create its last objects directly; empty if there are none.
         mutation: The change of one field that it makes, if it makes one.
         fallback: The scenario to run instead if its last objects cannot be satisfied.
+        drift: What its last step does to an object of the operator, if it damages one.
     """
 
     name: str
@@ -36,6 +38,7 @@ class Scenario:
     direct: Sequence[Step] = ()
     mutation: Mutation | None = None
     fallback: "Scenario | None" = None
+    drift: Drift | None = None
 
 
 def generate(test: OperatorTest, state: State) -> list[Scenario]:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from attrs import evolve
 
 from kube_actors.faults import Traced
+from kube_actors.operators.judge import Drift
 from kube_actors.operators.plan import InjectionPoint, Site, Yields, sites_of
 from kube_actors.operators.record import Change, Record, is_custom, is_write
 from kube_actors.operators.report import changed_fields
@@ -21,9 +22,10 @@ class ScenarioQueue:
     """The generated scenarios that have yet to run, the most promising first.
 
     Scenarios about whole objects come first, and then those that flip a boolean of the example or
-    remove a map. Each other field is changed once before any is changed again. A field loses
-    priority if changes to its sibling fields had no new effect. ``turn`` ranks a field's scenario
-    by what earlier searches did, and takes precedence.
+    remove a map, in turn with the first that make the operator's objects drift. Each other field is
+    changed once before any is changed again. A field loses priority if changes to its sibling
+    fields had no new effect. ``turn`` ranks the scenario of a field or a drift by what earlier
+    searches did, and takes precedence.
     """
 
     def __init__(
@@ -52,6 +54,8 @@ class ScenarioQueue:
         scenario = self._waiting.pop(index)
         if scenario.mutation:
             self._run_counts.update(_counters(scenario.mutation))
+        elif scenario.drift:
+            self._run_counts[Drift] += 1
         return scenario
 
     def observe(self, scenario: Scenario, record: Record | None) -> None:
@@ -78,6 +82,8 @@ class ScenarioQueue:
 
         The lowest runs first. Scenarios about whole objects and early families have negative costs.
         """
+        if scenario.drift:
+            return self._turn(scenario.name), self._run_counts[Drift] / _EARLY_MAX - 1
         if not (mutation := scenario.mutation):
             return -1, -1
         penalty = min(self._runs_without_novelty[mutation.path[:-1]], 8) / 4

@@ -13,11 +13,14 @@ from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge import (
     BOOKKEEPING,
     BY_DESIGN,
+    DRIFT,
     NEEDS_SERVER,
+    NEVER_REPAIRED,
     NOT_REPEATED,
     ORACLE,
     OTHER_INPUT,
     SLOW,
+    Drift,
     Mask,
     Sign,
     Unmet,
@@ -28,12 +31,21 @@ from kube_actors.operators.judge import (
     exempted_paths,
     has_consumed,
     index_of_cause,
+    is_repaired,
     outside_calls,
     unmet_goals,
     wrote_recently,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
-from kube_actors.operators.record import WARNINGS, Change, Difference, Record, is_custom, reactions
+from kube_actors.operators.record import (
+    WARNINGS,
+    Change,
+    Difference,
+    Facts,
+    Record,
+    is_custom,
+    reactions,
+)
 from kube_actors.operators.report import Diagnosis, describe_unmet
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, run_once
@@ -133,11 +145,44 @@ class Prober:
                 self._exempted.add(Exempted(NEEDS_SERVER, diagnosis.text))
                 return Probe(scenario, record, warning=diagnosis)
             return Probe(scenario, record, finding=diagnosis)
+        if scenario.drift:
+            return self._check_repair(scenario, scenario.drift, record)
         if direct is record:
             return Probe(scenario, record, mask=self._mask_for(scenario, record))
         if direct is None or failures(direct) or ORACLE in self._test.without:
             return Probe(scenario, record)
         return self._confirm(scenario, record, direct)
+
+    def _check_repair(self, scenario: Scenario, drift: Drift, record: Record) -> Probe:
+        """If an object stays wrong, repeat the run with a long wait, and then a restart.
+
+        The probe has no record, so these scenarios get no faults.
+        """
+        step = len(scenario.steps)
+        if is_repaired(record, drift, step, step):
+            return Probe(scenario)
+        assert self._user_run.timing is not None
+        wait_s = extended(self._test, self._user_run.timing).settle_s
+        wait = Step(f"wait {wait_s:.0f}s", wait_s=wait_s, unsatisfiable=True)
+        restart = Step("restart the operator", restarts=True, unsatisfiable=True)
+        record = self._run([*scenario.steps, wait, restart], longer=True)
+        self._exempted.update(exempted_in(record, self.mask))
+        if failures(record):
+            return Probe(scenario, finding=Diagnosis(failures(record)[0], (), record))
+        damage = f"{drift.key} stays {'edited' if drift.path else 'deleted'}"
+        if is_repaired(record, drift, step, step + 1):
+            self._exempted.add(Exempted(SLOW, damage))
+            return Probe(scenario)
+        if not is_repaired(record, drift, step, step + 2):
+            self._exempted.add(Exempted(NEVER_REPAIRED, damage))
+            text = "not even a restart repairs its objects, which may be intended"
+            return Probe(scenario, warning=_drift_diagnosis(record, text, damage))
+        text = f"only a restart of the operator repairs its {drift.key.resource}"
+        if self._is_offline:
+            self._exempted.add(Exempted(NEEDS_SERVER, damage))
+            text += ", but it may be waiting for its server"
+            return Probe(scenario, warning=_drift_diagnosis(record, text, damage))
+        return Probe(scenario, finding=_drift_diagnosis(record, text, damage))
 
     def _mask_for(self, scenario: Scenario, direct: Record) -> Mask:
         """Learn from a second run: a new object may have values that differ in every run."""
@@ -322,6 +367,12 @@ class Prober:
         if stuck and not has_consumed(changed, direct):
             return finding((), f"{describe_unmet(stuck)}, unlike after direct creation"), None
         return None, finding(doubtful) if doubtful else None
+
+
+def _drift_diagnosis(record: Record, text: str, damage: str) -> Diagnosis:
+    record = evolve(record, violations={})
+    record.violate(DRIFT, text, Facts(f": {damage}"))
+    return Diagnosis(DRIFT, (), record)
 
 
 def _stuck(scenario: Scenario, changed: Record, direct: Record) -> Unmet | None:

@@ -18,9 +18,9 @@ from kube_actors.operators import (
 from tests.operators.widgets import CRD, OPERATOR, widget
 
 
-def widgets(bug: str = "", **options: Any) -> OperatorTest:
+def widgets(bug: str = "", env: Any = (), **options: Any) -> OperatorTest:
     options = {"setup": CRD, "example": widget(size=3), "settle_s": 10, "schedules": 1, **options}
-    program = Program(OPERATOR, {"BUG": bug})
+    program = Program(OPERATOR, {"BUG": bug, **dict(env)})
     program.linger_s = 4
     return OperatorTest(program, **options)
 
@@ -39,6 +39,7 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
             "rollback:spec.colour",
             "repair:spec.colour",
         ),
+        *("drift-delete:configmaps", "drift-edit:configmaps"),
     ]
     assert [step.applied for step in scenarios[0].direct] == [[widget(size=5)]]
 
@@ -194,14 +195,14 @@ def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
         progress=lambda *_: progress_calls.append(None),
     )
     assert not verdict.findings
-    assert "scenarios: 2 of 11 (steps 1, delete 1)" in verdict.coverage
+    assert "scenarios: 2 of 13 (steps 1, delete 1)" in verdict.coverage
     assert "stopped early, by --time" in verdict.coverage
 
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
 def test_a_correct_operator_passes_every_scenario_with_faults() -> None:
-    verdict = search_scenarios(widgets(), time_s=3000, budget=80)
+    verdict = search_scenarios(widgets(env={"REPAIRS": "1"}), time_s=3000, budget=80)
     assert (verdict.findings, verdict.warnings, verdict.runs) == ([], [], 80)
 
 

@@ -1,6 +1,7 @@
 """An operator that copies each Widget's spec into a ConfigMap, and serves its own webhooks.
 
-It uses in-cluster configuration only. $BUG selects a defect.
+It uses in-cluster configuration only. $BUG selects a defect. With $REPAIRS it also reconciles
+when its ConfigMaps change.
 """
 
 import base64
@@ -117,8 +118,16 @@ def main() -> None:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
     done = set()
+    seen = set()
     while not threading.Event().wait(float(os.environ.get("PERIOD_S", "1.5"))):
         try:
+            if "REPAIRS" in os.environ:
+                versions = {
+                    each["metadata"]["resourceVersion"] for each in request("GET", MAPS)["items"]
+                }
+                if versions != seen:
+                    seen = versions
+                    done.clear()
             widgets = request("GET", f"/apis/example.com/v1/namespaces/{NAMESPACE}/widgets")
             for widget in widgets["items"]:
                 metadata = widget["metadata"]

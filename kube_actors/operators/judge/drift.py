@@ -1,0 +1,40 @@
+"""Checks ``drift``: an object of the operator that someone deletes or edits is repaired. Pure."""
+
+from typing import Any, NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.operators.record import Change, Key, Record
+
+DRIFT = "drift"
+
+
+class Drift(NamedTuple):
+    """What a step does to the object ``key``: it sets the field ``path``, or else deletes it."""
+
+    key: Key
+    path: tuple[str, ...] = ()
+    value: Any = None
+
+    def shows_in(self, obj: Object) -> bool:
+        """Check whether an object is being deleted, or has the edited value."""
+        found: Any = obj
+        for name in self.path:
+            found = found.get(name) if isinstance(found, dict) else None
+        return "deletionTimestamp" in obj["metadata"] or found == self.value
+
+
+def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
+    """Check whether the drift that ``step`` made is gone at the end of ``by_step``.
+
+    Intact objects are counted, since a replacement may have another name and new generated values.
+    """
+    return _count_intact(record, drift, by_step) >= _count_intact(record, drift, step - 1)
+
+
+def _count_intact(record: Record, drift: Drift, last_step: int) -> int:
+    objects = {
+        event.key: event.after
+        for _, step, event in record.moments
+        if step <= last_step and isinstance(event, Change) and event.key[:2] == drift.key[:2]
+    }
+    return sum(obj is not None and not drift.shows_in(obj) for obj in objects.values())

@@ -1,0 +1,118 @@
+"""An object of the operator that is deleted or edited must be repaired, and without a restart."""
+
+import asyncio
+from itertools import count
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from kube_actors.client.remote import connect
+from kube_actors.operators import Command, Key, OperatorTest, Program, Verdict, search_scenarios
+from kube_actors.operators.judge import Drift, Names
+from kube_actors.operators.scenarios import Scenario
+from kube_actors.operators.scenarios.drift import drift_scenarios
+from kube_actors.operators.scenarios.novelty import ScenarioQueue
+from tests.operators.records import CONFIG, data, status, writing
+from tests.operators.scenarios.test_ordering import change_scenario
+from tests.operators.widgets import CRD, widget
+
+
+def search_drift(repairs: str, **options: Any) -> Verdict:
+    async def main() -> None:
+        done: set[str] = set()
+        async with connect() as client:
+            for poll in count():
+                if repairs == "at once" or (repairs == "late" and poll % 30 == 0):
+                    done.clear()
+                for item in (await client.list("widgets", "default"))["items"]:
+                    metadata = item["metadata"]
+                    if metadata["uid"] in done or "labels" in metadata:
+                        continue
+                    owner = {key: item[key] for key in ("apiVersion", "kind")}
+                    owner |= {key: metadata[key] for key in ("name", "uid")}
+                    made = {"metadata": {"name": "one", "ownerReferences": [owner]}}
+                    await client.apply(
+                        {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "b"}, **made}
+                    )
+                    done.add(metadata["uid"])
+                    if repairs == "never":
+                        await client.patch("widgets", "one", {"metadata": {"labels": {"a": "b"}}})
+                await asyncio.sleep(1.5)
+
+    program = Program(main)
+    program.linger_s = 4
+    test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
+    return search_scenarios(test, scenarios="drift-*", **options)
+
+
+def exemptions(verdict: Verdict) -> set[str]:
+    return {each.exemption.name for each in verdict.exemptions} & {"slow", "never-repaired"}
+
+
+def test_an_object_that_only_a_restart_repairs_is_a_finding() -> None:
+    verdict = search_drift("at a restart")
+    (finding,) = verdict.findings
+    assert (finding.invariant, finding.scenario) == ("drift", "drift-delete:configmaps")
+    assert finding.text.endswith("configmaps default/one stays deleted")
+    assert [run.scenario for run in finding.also] == ["drift-edit:configmaps"]
+    assert (verdict.warnings, verdict.runs, exemptions(verdict)) == ([], 0, set())
+
+
+@pytest.mark.parametrize(("repairs", "exempted"), [("at once", set()), ("late", {"slow"})])
+def test_an_operator_that_repairs_its_objects_passes(repairs: str, exempted: set[str]) -> None:
+    verdict = search_drift(repairs, with_faults=False)
+    assert (verdict.passed, verdict.warnings, exemptions(verdict)) == (True, [], exempted)
+    assert "scenarios: 2 of 2 (drift-delete 1, drift-edit 1)" in verdict.coverage
+
+
+def test_an_operator_that_never_repairs_gets_one_warning() -> None:
+    verdict = search_drift("never", with_faults=False)
+    (warning,) = verdict.warnings
+    assert (verdict.passed, warning.invariant, len(warning.also)) == (True, "drift", 1)
+    assert exemptions(verdict) == {"never-repaired"}
+
+
+def scenarios_of(*writes: tuple[Key, Any], supplied: Any = (), **options: Any) -> list[Scenario]:
+    record = evolve(writing(*writes), supplied=set(supplied))
+    for obj in record.end.values():
+        obj.update(apiVersion="v1", kind="Any")
+    test = OperatorTest(Command("true", skip_idle=False), steps="wait 1s", **options)
+    return drift_scenarios(test, record, Names())
+
+
+WEB = Key("apps", "deployments", "n", "web")
+SERVICE = Key("", "services", "n", "web")
+POD = Key("", "pods", "n", "web-x7b2k")
+
+
+@pytest.mark.parametrize(
+    ("writes", "drifts"),
+    [
+        ([(WEB, {"spec": {"replicas": 2}})], [Drift(WEB), Drift(WEB, ("spec", "replicas"), 3)]),
+        (
+            [(SERVICE, {"spec": {"selector": {"app": "web"}}})],
+            [Drift(SERVICE), Drift(SERVICE, ("spec", "selector", "app"), "edited")],
+        ),
+        ([data(), (CONFIG._replace(name="second"), {})], [Drift(CONFIG)]),
+        ([(CONFIG, {"data": {"a": "b"}, "immutable": True})], [Drift(CONFIG)]),
+        ([(POD, {"metadata": {"generateName": "web-"}})], [Drift(POD._replace(name="web-*"))]),
+        ([(POD, {"metadata": {"finalizers": ["a"]}})], []),
+        ([(Key("batch", "jobs", "n", "once"), {})], []),
+        ([data(), (CONFIG, None)], []),
+    ],
+)
+def test_one_lasting_object_of_each_resource_drifts(writes: Any, drifts: list[Drift]) -> None:
+    assert [scenario.drift for scenario in scenarios_of(*writes)] == drifts
+
+
+def test_the_users_objects_do_not_drift_and_the_oracle_can_be_turned_off() -> None:
+    assert scenarios_of(data(), supplied=[CONFIG]) == []
+    assert scenarios_of(data(), status(), without="drift") == []
+
+
+def test_drift_follows_the_deletions_and_soon_takes_turns_with_the_fields() -> None:
+    drifts = [Scenario("drift", [], drift=Drift(CONFIG))] * 6
+    queue = ScenarioQueue([Scenario("delete", []), change_scenario("a"), *drifts])
+    order = [queue.pop().name for _ in range(len(queue))]
+    assert order == ["delete", *["drift"] * 4, "a0", "drift", "drift"]
