@@ -124,10 +124,8 @@ def search_scenarios(
     test, verdict = baseline.test, baseline.verdict
     _name_own_scenario(verdict)
     if baseline.usable:
-        selected = select_scenarios(
-            _all_scenarios(test, verdict.fault_free, verdict.mask),
-            patterns or [OWN if points else "*"],
-        )
+        generated = _all_scenarios(test, verdict.fault_free, verdict.mask)
+        selected = select_scenarios(generated, patterns or [OWN if points else "*"])
         limits = Budget(
             findings=lambda: count_new(verdict, accepted_ids),
             findings_max=findings_max,
