@@ -132,8 +132,6 @@ def search_scenarios(
         )
         campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
         campaign.start(points)
-        if not points:
-            note_gap(verdict, test, wanted_faults=with_faults and budget > 0)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
@@ -200,6 +198,8 @@ class _Campaign:
         else:
             with self.checkpoints:
                 self.run()
+            wanted_faults = self._with_faults and self._limits.runs_max > 0
+            note_gap(self._verdict, self._test, wanted_faults=wanted_faults)
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""

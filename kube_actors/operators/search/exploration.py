@@ -92,12 +92,7 @@ def search(
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
         runs = _Runs(baseline, findings_max, progress, accepted_ids)
         if points:
-            replay = " ".join(f"{option}inject {point}" for point in points)
-            seed = seeds[0] if seeds else 0
-            if seed:
-                replay = f"{option}seed {seed} {replay}"
-            # A pytest test has the faults in its own arguments, and is simply run again.
-            runs.make([Plan(seed, points, option.rpartition(" ")[0] or replay)])
+            runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - verdict.covered}:
                 verdict.notes.append("an injection point was not reached: the others were tried")
                 plans = _plans(test, verdict, (), True, option)
@@ -150,6 +145,14 @@ def _parse_points(inject: Iterable[str | InjectionPoint]) -> tuple[InjectionPoin
         return tuple(dict.fromkeys(points))
     except ValueError as error:
         raise InvalidTest(f"inject: {error}") from None
+
+
+def _injection_plan(points: tuple[InjectionPoint, ...], seed: int, option: str) -> Plan:
+    replay = " ".join(f"{option}inject {point}" for point in points)
+    if seed:
+        replay = f"{option}seed {seed} {replay}"
+    # A pytest test has the faults in its own arguments, and is simply run again.
+    return Plan(seed, points, option.rpartition(" ")[0] or replay)
 
 
 def _plans(
