@@ -10,17 +10,19 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Round, run_rounds
-from kube_actors.operators.acceptance import conclude, count_new, read_accepted
-from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.checkpoints import SEED, Checkpoints, can_fork
-from kube_actors.operators.comparison import Mask
-from kube_actors.operators.confirmation import Attempt
-from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
-from kube_actors.operators.grouping import index_of_cause
-from kube_actors.operators.injection_points import InjectionPoint, find_points
+from kube_actors.operators.judge import Mask, index_of_cause
+from kube_actors.operators.plan import (
+    InjectionPoint,
+    InvalidTest,
+    OperatorTest,
+    StepRejected,
+    find_points,
+    variant,
+)
 from kube_actors.operators.record import Record
-from kube_actors.operators.run import check_start, run_once
+from kube_actors.operators.report import Verdict, abbreviate
 from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
     MID_RECONCILE,
     OWN,
@@ -31,8 +33,22 @@ from kube_actors.operators.scenarios.generation import (
 from kube_actors.operators.scenarios.judge import Judge
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
-from kube_actors.operators.search import Progress, default_jobs, search
-from kube_actors.operators.verdict import Verdict, abbreviate
+from kube_actors.operators.search import (
+    SEED,
+    Attempt,
+    Baseline,
+    Checkpoints,
+    Progress,
+    can_fork,
+    check_start,
+    conclude,
+    count_new,
+    default_jobs,
+    note_gap,
+    read_accepted,
+    run_once,
+    search,
+)
 
 TIME_S = 300.0
 _SHARES, _COMMAND_SHARES = (1, 2), (4, 10)
@@ -49,7 +65,11 @@ def list_scenarios(test: OperatorTest) -> list[Scenario]:
     _require_example(test)
     first = run_once(test, 1)
     check_start(test, first)
-    return generate(test, first.end)
+    return _all_scenarios(test, first, Mask().learn_volatile([first]))
+
+
+def _all_scenarios(test: OperatorTest, own: Record, mask: Mask) -> list[Scenario]:
+    return [*generate(test, own.end), *drift_scenarios(test, own, mask.names)]
 
 
 def search_scenarios(
@@ -104,9 +124,8 @@ def search_scenarios(
     test, verdict = baseline.test, baseline.verdict
     _name_own_scenario(verdict)
     if baseline.usable:
-        selected = select_scenarios(
-            generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
-        )
+        generated = _all_scenarios(test, verdict.fault_free, verdict.mask)
+        selected = select_scenarios(generated, patterns or [OWN if points else "*"])
         limits = Budget(
             findings=lambda: count_new(verdict, accepted_ids),
             findings_max=findings_max,
@@ -183,6 +202,8 @@ class _Campaign:
         else:
             with self.checkpoints:
                 self.run()
+            wanted_faults = self._with_faults and self._limits.runs_max > 0
+            note_gap(self._verdict, self._test, wanted_faults=wanted_faults)
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""
@@ -201,6 +222,8 @@ class _Campaign:
         verdict.broken = result.broken
         verdict.missed = result.missed
         verdict.results = result.results
+        verdict.exempted.update(result.exemptions)
+        verdict.gap = result.gap
         verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
         self._progress(verdict, verdict.runs)
 
@@ -325,6 +348,7 @@ class _Campaign:
         """
         scenario = probe.scenario
         record = probe.record
+        self._verdict.exempted.update(probe.exempted)
         if probe.skipped:
             self._skipped[probe.skipped].append(scenario.name)
             return

@@ -2,18 +2,14 @@
 
 from attrs import evolve
 
-from kube_actors.operators.baseline import Baseline
-from kube_actors.operators.checkpoints import SEED
-from kube_actors.operators.confirmation import Attempt, Plan
-from kube_actors.operators.definition import OperatorTest
-from kube_actors.operators.grouping import add_finding, index_of_cause
-from kube_actors.operators.paths import ORACLE
+from kube_actors.operators.judge import ORACLE, add_finding, index_of_cause
+from kube_actors.operators.plan import OperatorTest, Plan
 from kube_actors.operators.record import Record
+from kube_actors.operators.report import Diagnosis, RunResult
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
 from kube_actors.operators.scenarios.probe import Probe, failures
-from kube_actors.operators.search import confirm
-from kube_actors.operators.verdict import Diagnosis, RunResult
+from kube_actors.operators.search import SEED, Attempt, Baseline, confirm
 
 
 class Judge:
@@ -48,6 +44,8 @@ class Judge:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         findings = self._findings(name, Plan(SEED, faults, replay), record)
+        if record.moments and not findings:
+            verdict.exempted.update(self.references[name].exempted(record))
         indexes = []
         for finding in findings:
             located = evolve(
@@ -56,6 +54,8 @@ class Judge:
             located = evolve(
                 located, reference=finding.reference or self.references[name].fault_free
             )
+            if not (located.faults or located.revealed_by):
+                located = evolve(located, revealed_by=faults)
             indexes.append(add_finding(verdict.findings, located))
         if any(finding.faults for finding in findings):
             verdict.broken += 1
@@ -73,8 +73,9 @@ class Judge:
             return [finding for finding in findings if finding.invariant not in new]
         if new == {"no-loss"} and len(findings) == 1 and reference.test.operator.real_time:
             # It does not depend on the mask, which would take many slow runs to learn.
-            confirmed = reference.confirm(plan, record, ()).confirmed
-            return [finding for finding in confirmed if finding.invariant in new]
+            outcome = reference.confirm(plan, record, ())
+            self._verdict.exempted.update(outcome.exempted)
+            return [finding for finding in outcome.confirmed if finding.invariant in new]
         baseline = baseline.reused() if baseline else self._scenario_baseline(reference.test)
         if baseline.usable:
             self._baselines[name] = baseline
@@ -83,6 +84,7 @@ class Judge:
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
         findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
         self._verdict.slow += result.slow
+        self._verdict.exempted.update(result.exemptions)
         for warning in result.warnings:
             if warning.faults:
                 add_finding(self._verdict.warnings, evolve(warning, scenario=name))

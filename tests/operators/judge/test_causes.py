@@ -1,0 +1,169 @@
+"""Failed runs are grouped by their exception, and a finding names what preceded it."""
+
+import json
+
+import pytest
+from attrs import evolve
+
+from kube_actors.faults import Traced
+from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
+from kube_actors.operators.judge.failures import add_finding
+from kube_actors.operators.plan.injection_points import parse_point
+from kube_actors.operators.record import (
+    CleanUpStarted,
+    Facts,
+    RestartRequested,
+    SecretValue,
+    last_error,
+    split_log,
+)
+from kube_actors.operators.report.wording import ONLY_THIS_SCHEDULE
+
+
+def traceback(line, exception="KeyError: 'colour'"):
+    frames = f'  File "/app/main.py", line {line}, in run\n  File "/app/api.py", line 3, in call\n'
+    return f"Traceback (most recent call last):\n{frames}{exception}\n"
+
+
+def output(text):
+    return split_log(text.encode(), [(0, 1.0, 0)], {})
+
+
+def failed(fault, missing, log, usual=""):
+    point = parse_point(f"{fault},step=1,verb=create,resource={missing}")
+    record = Record(0, [Moment(0, 1, Remark("fault", fault))], output=output(log))
+    record.violate("final-state", "differs")
+    differences = (Difference(Key("", missing, "n", "a"), ".data", "1", "2"),)
+    reference = Record(0, output=output(usual))
+    return Diagnosis("final-state", (point,), record, differences=differences, reference=reference)
+
+
+GO = '{"level":"error","msg":"Reconciler error","reconcileID":"a%d","error":"it exists"}\n'
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "usual", "same"),
+    [
+        (traceback(7), traceback(7, "KeyError: 'size'"), "", True),
+        (traceback(7), traceback(8), "", False),
+        (traceback(7, "HTTPError: 409"), traceback(7, "HTTPError: 500"), "", False),
+        (traceback(7), traceback(7), traceback(7), False),
+        (GO % 1 + GO % 2, GO % 3 + GO % 4, "", True),
+        (GO % 1, GO % 3, "", False),
+    ],
+    ids=["same line", "other caller", "other status", "usual", "repeated", "passing"],
+)
+def test_an_exception_joins_different_symptoms(one, other, usual, same):
+    known = failed("crash-after", "secrets", one, usual)
+    assert known.explains(failed("api-status:500", "pods", other)) == same
+
+
+@pytest.mark.parametrize(("other", "same"), [("", True), (traceback(8), False)])
+def test_one_symptom_is_one_cause_unless_the_exceptions_differ(other, same):
+    known = failed("crash-after", "secrets", traceback(7))
+    assert known.explains(failed("api-status:500", "secrets", other)) == same
+
+
+@pytest.mark.parametrize(
+    ("line", "codes", "same"), [(141, [409], True), (160, [409], False), (141, [409, 201], False)]
+)
+def test_a_write_that_one_line_abandons_is_one_cause(line, codes, same):
+    def run(fault, line, codes):
+        finding = failed(fault, "pods", f"E1231 19:46:01.75  39 main.go:{line}] cannot create")
+        writes = (Traced(at_s=1, verb="create", resource="pods", code=code) for code in codes)
+        finding.record.moments += [Moment(1, 1, write) for write in writes]
+        return evolve(finding)
+
+    assert run("api-status:500", 141, [500]).explains(run("api-delay", line, codes)) == same
+
+
+@pytest.mark.parametrize(("secret", "same"), [("a", True), ("b", True), ("c", False)])
+def test_leaks_of_one_secret_or_in_one_line_are_one_cause(secret, same):
+    def leak(key, *secrets):
+        logged = tuple(SecretValue(key, Key("", "secrets", "n", name)) for name in secrets)
+        record = Record(0)
+        record.violate("no-secret-logged", f"{logged[0]} is in its output", Facts(logged=logged))
+        return Diagnosis("no-secret-logged", (), record)
+
+    findings = [leak("id", "a", "b")]
+    add_finding(findings, leak("key", secret))
+    assert ("its other symptoms: key of" in str(findings[0])) == same
+
+
+@pytest.mark.parametrize(
+    ("invariant", "text", "detail", "stored"),
+    [
+        ("alive", "it has ended 3 times", ", at last: KeyError", "alive-87eca661"),
+        (
+            "quiescence",
+            "there is no end of changes",
+            "; its last write: ['a']",
+            "quiescence-8a46b5d9",
+        ),
+        ("expect", "a is 3, not 4", ONLY_THIS_SCHEDULE, "expect-0561a3af"),
+        (
+            "finalizers",
+            "pods n/a does not go: ['a.b/c']",
+            ONLY_THIS_SCHEDULE,
+            "finalizers-7132b643",
+        ),
+    ],
+)
+def test_a_violations_id_is_the_one_that_users_have_stored(invariant, text, detail, stored):
+    record = Record(0)
+    record.violate(invariant, text, Facts(detail))
+    assert Diagnosis(invariant, (), record).id == stored
+
+
+def test_an_error_that_every_run_logs_is_not_shown_as_the_last_exception():
+    finding = failed("crash-after", "pods", traceback(7, "OSError") + traceback(8), traceback(8))
+    assert finding.error.text.startswith("OSError")
+
+
+FRAMES = [{"filename": "main.py", "lineno": 7}, {"filename": "api.py", "lineno": 3}]
+
+
+@pytest.mark.parametrize("padding", ["", "x" * 3000], ids=["short", "long"])
+@pytest.mark.parametrize(
+    "entry",
+    [
+        {"level": "error", "exc_info": traceback(7)},
+        {"message": "failed\n" + traceback(7)},
+        {"msg": "failed", "error": {"stack_trace": traceback(1, "OSError") + traceback(7)}},
+        {"trace": traceback(7).splitlines()},
+        {"exception": [{"exc_type": "KeyError", "exc_value": "'colour'", "frames": FRAMES}]},
+    ],
+)
+def test_a_traceback_is_read_from_any_field_of_json(entry, padding):
+    error = last_error(output(json.dumps(entry | {"object": padding}) + '\n{"message": "done"}'))
+    assert error.text == "KeyError: 'colour' (api.py, line 3)"
+    assert error.signature == last_error(output(traceback(7))).signature
+
+
+def test_a_finding_names_the_restart_that_the_test_made():
+    record = Record(0, [Moment(0, 2, RestartRequested()), Moment(0, 2, CleanUpStarted())])
+    record.violate("finalizers", "it does not go")
+    text = str(Diagnosis("finalizers", (), record))
+    assert "the test killed and restarted the operator, then deleted" in text
+    assert "no fault" not in text
+
+
+@pytest.mark.parametrize(("name", "index"), [("a", 0), ("b", 1)])
+def test_an_object_that_never_goes_explains_its_failed_recreation(name, index):
+    record = Record(0)
+    record.violate("finalizers", "it does not go", Facts(stuck=Key("", "pods", "n", "a")))
+    record.violate("path-independence", "differs")
+    difference = Difference(Key("", "pods", "n", name), ".metadata.deletionTimestamp", "*", None)
+    recreated = Diagnosis("path-independence", (), record, differences=(difference,))
+    assert add_finding([Diagnosis("finalizers", (), record)], recreated) == index
+
+
+@pytest.mark.parametrize(("path", "index"), [(".data.size", 0), (".data.colour", 1)])
+def test_a_field_that_is_neither_changed_nor_removed_is_one_finding(path, index):
+    def stale(path, expected):
+        record = Record(0)
+        record.violate("path-independence", "differs")
+        difference = Difference(Key("", "configmaps", "n", "a"), path, "1", expected)
+        return Diagnosis("path-independence", (), record, differences=(difference,))
+
+    assert add_finding([stale(".data.size", "2")], stale(path, None)) == index
