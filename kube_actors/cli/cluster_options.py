@@ -29,10 +29,12 @@ from kube_actors.cluster import (
     Timings,
     expand_groups,
     read_cluster_file,
+    stored_master_count,
+    stored_node_count,
     sweep_scratch,
 )
 from kube_actors.cluster.kind_replacement import machine_runtime
-from kube_actors.serialization import InputError
+from kube_actors.serialization import InputError, expand_home
 
 
 class ClusterOptions:
@@ -71,6 +73,7 @@ class ClusterOptions:
             raise click.UsageError("--scheduler-config needs the scheduler, which is switched off")
         self._manifests = [_read_manifest(path) for path in options["manifests"]]
         sweep_scratch()
+        self._adopt_stored_size()
         return Cluster(
             masters=options["masters"],
             nodes=self._nodes(),
@@ -96,6 +99,15 @@ class ClusterOptions:
             raft=parse_assignments("--raft", options["raft"]) or None,
             protocol=protocol_of(options),
         )
+
+    def _adopt_stored_size(self) -> None:
+        """Start what the data directory holds, where the command would use its own default."""
+        options = self._values
+        data_dir = options["data_dir"] and expand_home(options["data_dir"])
+        if not (self.is_given("masters") or options["store"]):
+            options["masters"] = stored_master_count(data_dir) or options["masters"]
+        if not self.is_given("nodes"):
+            options["nodes"] = max(options["nodes"], stored_node_count(data_dir))
 
     def _nodes(self) -> int | list[NodeSpec]:
         shared = {name: self[name] for name in NODE_OPTIONS}

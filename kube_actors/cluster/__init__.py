@@ -29,11 +29,13 @@ from kube_actors.cluster.config_file import (
     expand_groups,
     read_cluster_file,
 )
+from kube_actors.cluster.data_layout import stored_node_count
 from kube_actors.cluster.directory import (
     DataDirectoryError,
     DataDirectoryInUse,
     record_master_count,
     restoring_store,
+    stored_master_count,
     sweep_scratch,
 )
 from kube_actors.cluster.entry_point import run
@@ -99,6 +101,8 @@ __all__ = [
     "restoring_store",
     "run",
     "simulating",
+    "stored_master_count",
+    "stored_node_count",
     "sweep_scratch",
     "check_kubeconfig",
     "in_kubeconfig",

@@ -40,7 +40,7 @@ from kube_actors.cluster.config import (
     NodeSpec,
 )
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
-from kube_actors.cluster.data_layout import check_store_layout
+from kube_actors.cluster.data_layout import check_store_layout, record_nodes
 from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
@@ -164,6 +164,7 @@ class Assembly(Lifecycle):
                 config, protocol = self.config, self.protocol.name if self.protocol else ""
                 check_store_layout(self.config.data_dir)
                 record_master_count(config.data_dir, config.masters, str(config.quorum), protocol)
+            record_nodes(self.config.data_dir, {node.name for node in self.config.nodes})
             listener, host, port = await listen(self.config.listen)
             async with listener or nullcontext(), self._serving(listener, host, port):
                 with serving_embedder(

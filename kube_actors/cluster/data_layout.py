@@ -1,12 +1,21 @@
-"""The two layouts of a data directory's store, which must not be mistaken for an empty one.
+"""What a data directory holds, which a start must not overlook: its store's layout, and its nodes.
 
 A ``master`` process has its member in ``store``. A whole cluster has ``store/1``, ``store/2``, …
+The pods of a node that is not started are evicted, and their files deleted.
 """
 
 import logging
+import re
+from collections.abc import Collection, Iterable
+from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.cluster.directory import DataDirectoryError
+from kube_actors.cluster.directory import (
+    NODE_COUNT,
+    DataDirectoryError,
+    read_stored_number,
+    store_number,
+)
 
 logger = logging.getLogger(__name__)
 
@@ -33,3 +42,29 @@ def check_store_layout(data_dir: Path | None, *, one_member: bool = False) -> No
         )
     if (data_dir / "masters").exists() and not any(store.iterdir()):
         logger.error("%s was used before, but its store's files are gone", data_dir)
+
+
+def stored_node_count(data_dir: Path | None) -> int:
+    """Return the most nodes, from ``node-1`` up, that have run in a data directory."""
+    if data_dir is None:
+        return 0
+    # Earlier releases left only the directories of real nodes.
+    real = _numbered_count(path.name for path in data_dir.glob("nodes/*"))
+    return max(read_stored_number(data_dir, NODE_COUNT) or 0, real)
+
+
+def record_nodes(data_dir: Path | None, names: Collection[str]) -> None:
+    """Remember how many nodes start in a data directory, and warn of one that is left out."""
+    if data_dir is None:
+        return
+    for name in sorted({pod.parts[-3] for pod in data_dir.glob("nodes/*/pods/*")} - {*names}):
+        logger.error("%s has pods in %s but is not started: they will be evicted", name, data_dir)
+    if (count := _numbered_count(names)) > (read_stored_number(data_dir, NODE_COUNT) or 0):
+        with suppress(OSError):  # A cluster starts on a full disk too.
+            store_number(data_dir, NODE_COUNT, count)
+
+
+def _numbered_count(names: Iterable[str]) -> int:
+    """Return N for the nodes ``node-1`` to ``node-N``, which a count starts again; else 0."""
+    numbers = {int(found[1]) for name in names if (found := re.fullmatch(r"node-(\d+)", name))}
+    return len(numbers) if numbers == set(range(1, len(numbers) + 1)) else 0

@@ -20,13 +20,17 @@ from kube_actors.serialization import (
     remove_tree,
     write_private,
 )
+from kube_actors.store.disk import DiskError, IdentityFile
 
 SCRATCH = "kube-actors-"
 # Other kinds of lock do not see flock, so a Python without it would sweep running clusters.
 MARK = "scratch" if find_spec("fcntl") else "scratch.lock"
 """Name of the lock file in a temporary directory; persistent directories use another name."""
+NODE_COUNT = "node-count"
+_FIRST_RELEASE = ("block", "pki/sa.key", "nodes/*/pods/*-*-*-*-*")
+"""Beside an empty lock, these show a data directory of the first release. A pod's name is a UID."""
 _REPLACED = (
-    *("shutdown", "quorum", "protocol", "network", "ip-version"),
+    *("shutdown", "quorum", "protocol", "network", "ip-version", NODE_COUNT),
     *("nodes/*/pods/*", "store/*.new", "store/*/*.new"),
 )
 """What a cluster replaces or deletes in its data directory, whatever it holds."""
@@ -75,14 +79,8 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
     Raises OSError, also if there is a store already or a cluster runs there.
     """
     store = data_dir / "store"
-    if any(data_dir.glob("log-*.seg")):
-        raise DataDirectoryError(f"{data_dir} is a member's directory: restore into a new one")
-    resolved = data_dir.resolve()
-    outer_store = resolved.parent if resolved.name.isdecimal() else resolved
-    if outer_store.name == "store" and (outer_store.parent / "masters").is_file():
-        raise DataDirectoryError(
-            f"{data_dir} is part of the store of {outer_store.parent}: restore into a new directory"
-        )
+    if problem := _inside_a_store(data_dir):
+        raise DataDirectoryError(f"{problem}: restore into a new directory")
     if store.exists() and any(store.iterdir()):
         raise DataDirectoryError(f"{store} is not empty: restore into a new directory")
     if data_dir.exists() and any(data_dir.iterdir()):
@@ -95,11 +93,24 @@ def restoring_store(data_dir: Path, masters: int) -> Iterator[Path]:
             yield staged / store.name
 
 
+def _inside_a_store(directory: Path) -> str:
+    """Say which store a directory is a part of; empty if there is none."""
+    if any(directory.glob("log-*.seg")):
+        return f"{directory} is a member's directory"
+    resolved = directory.resolve()
+    store = resolved.parent if resolved.name.isdecimal() else resolved
+    if store.name == "store" and (store.parent / "masters").is_file():
+        return f"{directory} is part of the store of {store.parent}"
+    return ""
+
+
 def _foreign_files(directory: Path) -> str:
-    """Name a file that a first start in this directory would destroy; empty if there is none."""
+    """Say what a first start in this directory would destroy or hide; empty if nothing."""
     if _is_data_directory(directory):
         return ""
     with suppress(OSError):  # Opening the directory reports it.
+        if problem := _inside_a_store(directory):
+            return f"{problem}: give the data directory itself"
         for pattern in _REPLACED:
             for path in directory.glob(pattern):
                 return f"a cluster would delete {path}: move it, or choose another data directory"
@@ -107,12 +118,13 @@ def _foreign_files(directory: Path) -> str:
 
 
 def _is_data_directory(directory: Path) -> bool:
-    """Check for what a start or a restore leaves; in the first release, that is an empty lock."""
+    """Check for what a start or a restore leaves; in the first release, a lock beside our files."""
     for name in (FORMAT_FILE, "masters"):
         with suppress(OSError):
             if read_stored_number(directory, name) is not None:
                 return True
-    return os.path.isfile(directory / "lock") and not os.path.getsize(directory / "lock")
+    has_lock = os.path.isfile(directory / "lock") and not os.path.getsize(directory / "lock")
+    return has_lock and any(any(directory.glob(pattern)) for pattern in _FIRST_RELEASE)
 
 
 def sweep_scratch() -> None:
@@ -169,6 +181,21 @@ def store_number(directory: Path | None, name: str, number: int) -> None:
         write_private(directory / name, f"{number}\n".encode())
 
 
+def stored_master_count(directory: Path | None) -> int | None:
+    """Return the number of masters that a data directory was made for; None if it is new.
+
+    Without the file ``masters``, as in a copy of the store alone, the members' files tell.
+    """
+    if directory is None or (directory / "masters").exists():
+        return read_stored_number(directory, "masters")
+    count = 0
+    for member in {log.parent for log in directory.glob("store/[1-5]/log-*.seg")}:
+        count = max(count, int(member.name))
+        with suppress(DiskError):
+            count = max(count, len(IdentityFile(member).load().founders))
+    return count + (count % 2 == 0) if count else None
+
+
 def record_master_count(
     directory: Path | None, masters: int, quorum: str = "majority", protocol: str = ""
 ) -> None:
@@ -179,18 +206,18 @@ def record_master_count(
     """
     if directory is None:
         return
-    kept, path = read_stored_number(directory, "masters"), directory / "quorum"
+    kept, path = stored_master_count(directory), directory / "quorum"
     _record_protocol(
         directory, protocol, is_new=kept is None and not (directory / "store").exists()
     )
-    if kept is None:
-        if quorum != "majority":
-            write_private(path, f"{quorum}\n".encode())
-        store_number(directory, "masters", masters)
-    elif kept != masters:
+    if kept not in (None, masters):
         raise DataDirectoryError(
             f"{directory} holds a cluster of {kept} masters, not {masters}: start it with {kept}"
         )
+    if not (directory / "masters").exists():
+        if quorum != "majority":
+            write_private(path, f"{quorum}\n".encode())
+        store_number(directory, "masters", masters)
     used = path.read_text(errors="replace").strip() if path.exists() else "majority"
     if used != quorum:
         raise DataDirectoryError(

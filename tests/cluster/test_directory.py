@@ -64,3 +64,22 @@ def test_a_first_start_refuses_foreign_files_with_our_names(names, tmp_path):
         (tmp_path / name).write_text("mine")
     with pytest.raises(DataDirectoryError, match="would delete"), cluster_directory(tmp_path):
         pass
+
+
+def test_another_programs_empty_lock_does_not_make_a_directory_ours(tmp_path):
+    (tmp_path / "lock").touch()
+    (tmp_path / "shutdown").write_text("mine")
+    with pytest.raises(DataDirectoryError, match="would delete"), cluster_directory(tmp_path):
+        pass
+
+
+@pytest.mark.parametrize("inner", ["store", "store/1"])
+def test_no_cluster_starts_inside_the_store_of_another(inner, tmp_path):
+    (tmp_path / "store/1").mkdir(parents=True)
+    (tmp_path / "masters").write_text("3")
+    with (
+        pytest.raises(DataDirectoryError, match="part of the store"),
+        cluster_directory(tmp_path / inner),
+    ):
+        pass
+    assert [path.name for path in (tmp_path / "store").rglob("*")] == ["1"]

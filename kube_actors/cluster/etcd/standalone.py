@@ -24,7 +24,11 @@ from kube_actors.actor import (
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
 from kube_actors.cluster.data_layout import LOST_MAJORITY, check_store_layout
-from kube_actors.cluster.directory import cluster_directory, read_stored_number, record_master_count
+from kube_actors.cluster.directory import (
+    cluster_directory,
+    record_master_count,
+    stored_master_count,
+)
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.etcd.endpoints import issue_certificates, serve_members
@@ -90,7 +94,7 @@ class StoreServer(Lifecycle):
         import_module("kube_actors.etcd")
         self._data_dir = None if data_dir is None else expand_home(data_dir).absolute()
         if members is None:
-            members = read_stored_number(self._data_dir, "masters") or 1
+            members = stored_master_count(self._data_dir) or 1
         check_argument(
             type(members) is int and members in (1, 3, 5), "members", "1, 3 or 5", members
         )
