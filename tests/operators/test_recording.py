@@ -1,5 +1,6 @@
 """A client's requests become a scenario file, whose steps have the same effect in a new cluster."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -32,6 +33,7 @@ from tests.operators.corpus import FOLDER, SETUP
 from tests.operators.deployment.test_pod import as_process
 from tests.operators.scripts import QUICK, script
 from tests.operators.widgets import CHART, OPERATOR, widget
+from tests.programs import HELM, KUBECTL
 
 
 def config(name, metadata=(), **fields):
@@ -354,8 +356,10 @@ RENDERED = "helm template widgets chart -n ops --include-crds --no-hooks | kubec
     ],
     ids=["helm install", "helm upgrade", "create", "apply", "server-side apply"],
 )
-def test_a_client_may_install_the_operator_which_is_no_step(installation, tmp_path):
+def test_a_client_may_install_the_operator_which_is_no_step(installation, tmp_path, monkeypatch):
     as_process()
+    for program in (HELM, KUBECTL):
+        monkeypatch.setenv("PATH", os.path.dirname(program), prepend=os.pathsep)
     chart = shutil.copytree(CHART, tmp_path / "chart")
     # A client would have to install cert-manager first.
     template = chart / "templates" / "operator.yaml"
