@@ -32,10 +32,11 @@ from kube_actors.operators.observer import Observer
 
 marker, remark = pathlib.Path(sys.argv.pop(1)), Observer.remark
 
-def mark_first_fault(observer, who, text):
-    if who == "fault" and not marker.exists():
+def mark_first_fault(observer, event, *text):
+    # Earlier checkouts pass its source and its text in place of an event.
+    if getattr(event, "who", event) == "fault" and not marker.exists():
         marker.touch()
-    remark(observer, who, text)
+    remark(observer, event, *text)
 
 Observer.remark = mark_first_fault
 runpy.run_module("kube_actors", run_name="__main__")

@@ -166,6 +166,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     DATA_DIR/store of a `master`. It is rebuilt at its next start. `store/3` is a member of a
     running `up`.
     """
+    from kube_actors.cluster import check_not_in_rebuild
     from kube_actors.store import DiskError, prepare_rebuild
     from kube_actors.store.disk import IdentityFile
 
@@ -175,6 +176,7 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
         echo(f"{target}, until now member {answer['member']}, is being rebuilt")
         return
     with as_failure(DiskError, OSError):
+        check_not_in_rebuild(Path(target))
         number = prepare_rebuild(Path(target), member)
         has_log = IdentityFile(Path(target)).load().has_log
     fate = "is kept until its peers can do without it" if has_log else "was put aside"

@@ -33,6 +33,7 @@ from kube_actors.cluster.data_layout import stored_node_count
 from kube_actors.cluster.directory import (
     DataDirectoryError,
     DataDirectoryInUse,
+    check_not_in_rebuild,
     record_master_count,
     restoring_store,
     stored_master_count,
@@ -101,6 +102,7 @@ __all__ = [
     "restoring_store",
     "run",
     "simulating",
+    "check_not_in_rebuild",
     "stored_master_count",
     "stored_node_count",
     "sweep_scratch",

@@ -242,6 +242,21 @@ def _record_protocol(directory: Path, protocol: str, *, is_new: bool) -> None:
         )
 
 
+def check_not_in_rebuild(member: Path) -> None:
+    """Raise DataDirectoryInUse if a running cluster is rebuilding the member in this directory.
+
+    Such a member does not hold the lock of its own directory until it has a log again.
+    """
+    try:
+        identity = IdentityFile(member).load()
+    except DiskError:
+        return
+    if identity.rebuild or identity.replacing or (identity.member and not identity.begun):
+        for parent in member.resolve().parents[:2]:
+            if (parent / FORMAT_FILE).is_file() and (parent / "lock").is_file():
+                unlock_file(_hold(parent))
+
+
 def _hold(directory: Path) -> int:
     try:
         make_private_directory(directory)

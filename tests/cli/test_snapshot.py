@@ -12,6 +12,7 @@ from click.testing import CliRunner
 import kube_actors
 from kube_actors.cli.command import main
 from kube_actors.cluster.data_layout import check_store_layout
+from kube_actors.cluster.directory import cluster_directory
 from kube_actors.store import DeleteRange, FileDisk, Range, Txn, decode_saved
 from tests.cluster.test_store_safety import at, bare
 from tests.store.groups import open_group, put, write_until_it_works
@@ -257,3 +258,13 @@ def test_a_damaged_backup_is_kept_beside_its_replacement(stopped):
     assert f"is damaged, and is kept as {kept}" in done.stderr
     assert kept.read_bytes() == damaged
     assert decode_saved(Path("f").read_bytes()).keys
+
+
+def test_a_member_that_a_running_cluster_rebuilds_is_in_use(stopped):
+    data = Path(shutil.copytree(stopped.data, "data"))
+    words = ["store", "rebuild", "data/store/2"]
+    with cluster_directory(data):
+        assert CliRunner().invoke(main, words).exit_code == 0  # It is down.
+        refused = CliRunner().invoke(main, words)
+    assert (refused.exit_code, "in use" in refused.stderr) == (1, True)
+    assert CliRunner().invoke(main, words).exit_code == 0
