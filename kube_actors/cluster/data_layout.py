@@ -1,4 +1,4 @@
-"""What a data directory holds, which a start must not overlook: its store's layout, and its nodes.
+"""The store layout and the nodes of a data directory, which a start must not overlook.
 
 A ``master`` process has its member in ``store``. A whole cluster has ``store/1``, ``store/2``, …
 The pods of a node that is not started are evicted, and their files deleted.

@@ -23,7 +23,7 @@ _OUR_FIELDS = {
     | {"client-certificate", "client-key"},  # kubectl rejects a file beside its data.
     "contexts": {"cluster", "user"},
 }
-"""What a start writes anew. All other fields of our entries are the user's settings."""
+"""The fields that a start writes anew. All other fields of our entries are the user's settings."""
 
 
 def with_free_names(new: Config, old: Config, is_stopped: Callable[[str], bool]) -> Config:

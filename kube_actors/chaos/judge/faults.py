@@ -1,4 +1,4 @@
-"""What became of a run's faults: those that missed, and the exits that none of them explains."""
+"""Judges the faults that missed their targets, and finds the exits that no fault explains."""
 
 from typing import Any, Final
 

@@ -146,4 +146,4 @@ class RunVerdict:
 
 
 Observations = list[RunFinding | Exempted]
-"""What a check returns: each failure that it saw is one or the other."""
+"""The result of a check: each failure that it saw is one or the other."""

@@ -1,4 +1,4 @@
-"""What changes while a run injects faults: the workloads, the API's latency, and the drains."""
+"""Timelines of the workloads, the API's latency and the drains, while a run injects faults."""
 
 from contextlib import suppress
 from typing import Final, TypeVar

@@ -9,7 +9,7 @@ DRIFT = "drift"
 
 
 class Drift(NamedTuple):
-    """What a step does to the object ``key``: it sets the field ``path``, or else deletes it."""
+    """A step's change to the object ``key``: it sets the field ``path``, or else deletes it."""
 
     key: Key
     path: tuple[str, ...] = ()

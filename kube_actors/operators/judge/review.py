@@ -1,4 +1,4 @@
-"""What a pass rests on: the exemptions that a run needed, and what they left to compare. Pure."""
+"""The exemptions that a run needed, and the work that they left to compare. Pure."""
 
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto

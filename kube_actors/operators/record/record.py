@@ -158,7 +158,7 @@ class SecretValue(NamedTuple):
 
 
 class Facts(NamedTuple):
-    """What logic needs to know about a violation, so that none reads its text.
+    """The typed facts of a violation, so that no logic reads its text.
 
     Attributes:
         detail: The end of the text, if that varies between runs with one cause.
