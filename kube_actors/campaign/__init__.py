@@ -24,12 +24,14 @@ if TYPE_CHECKING:
     from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
     from kube_actors.campaign.seeds import parse_seeds
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
-    from kube_actors.campaign.workers import Lost, WorkerPool, run_in_order
+    from kube_actors.campaign.workers import Channel, Lost, StatefulPool, WorkerPool, run_in_order
     from kube_actors.delta_debugging import Minimized, minimize
 else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
+    "Channel",
+    "StatefulPool",
     "Budget",
     "Check",
     "Corpus",

@@ -11,10 +11,12 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
 from math import inf
 from multiprocessing import get_all_start_methods, get_context, parent_process
 from multiprocessing.connection import Connection, wait
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, NoReturn, TypeVar
 
 from attrs import define, frozen
 
@@ -96,7 +98,7 @@ class WorkerPool(Generic[T, R]):
         clock: Callable[[], float] = time.monotonic,
         stopped: Callable[[], bool] = lambda: False,
     ) -> None:
-        self._function = function
+        self._serve: Callable[[Channel[T, R]], None] = partial(_serve_each, function)
         self._jobs = jobs
         self._fork = fork
         self._prepare = prepare
@@ -151,7 +153,7 @@ class WorkerPool(Generic[T, R]):
         context: Any = get_context("fork" if self._fork else "spawn")
         parent_end, child_end = context.Pipe()
         # A daemon may not have children, and forked tasks run the user's programs.
-        arguments = (child_end, self._function, self._prepare, self._fork)
+        arguments = (child_end, self._serve, self._prepare, self._fork)
         process = context.Process(target=_run_worker, args=arguments, daemon=not self._fork)
         process.start()
         child_end.close()
@@ -186,6 +188,70 @@ class WorkerPool(Generic[T, R]):
                 pass  # The worker died; the next read reports that.
 
 
+class StatefulPool(WorkerPool[T, R]):
+    """Forked workers that keep state between tasks, such as a running cluster.
+
+    Each calls ``serve`` once, which must send one result for each task, and return at None.
+    """
+
+    def __init__(self, serve: "Callable[[Channel[T, R]], None]", jobs: int) -> None:
+        super().__init__(_never, jobs, fork=True)
+        self._serve = serve
+
+    def close(self, *, drain: bool = True) -> None:
+        """Send None to every worker, also during a task, and let it clean up."""
+        try:
+            for worker in self._workers:
+                with suppress(OSError):
+                    worker.connection.send(None)
+            deadline_s = time.monotonic() + DRAIN_S
+            for worker in self._workers:
+                with suppress(EOFError, OSError):  # A large result would block its sender.
+                    while worker.process.is_alive() and time.monotonic() < deadline_s:
+                        if worker.connection.poll(POLL_S):
+                            worker.connection.recv_bytes()
+                worker.process.join(max(deadline_s - time.monotonic(), 0))
+        finally:
+            super().close()
+
+
+def _never(task: object) -> NoReturn:
+    raise AssertionError(task)
+
+
+class Channel(Generic[T, R]):
+    """A worker's end of the connection to its pool."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        self.fileno = connection.fileno
+
+    def receive(self) -> T | None:
+        """Wait for a task; None if there will be no more."""
+        with suppress(EOFError, ConnectionError):
+            task: T | None = self._connection.recv()
+            return task
+        return None
+
+    def send(self, result: R) -> None:
+        """Send the result of the last task."""
+        self._connection.send(result)
+
+    def fail(self, error: Exception) -> None:
+        """Let the pool raise the exception that is being handled."""
+        self._connection.send(_Raised(error, traceback.format_exc()))
+
+
+def _serve_each(function: Callable[[T], R], channel: Channel[T, R]) -> None:
+    while (task := channel.receive()) is not None:
+        try:
+            result = function(task)
+        except Exception as error:
+            channel.fail(error)
+        else:
+            channel.send(result)
+
+
 def _kill(worker: _Worker) -> None:
     worker.process.kill()
     worker.process.join()
@@ -193,7 +259,10 @@ def _kill(worker: _Worker) -> None:
 
 
 def _run_worker(
-    connection: Connection, function: Callable[[Any], Any], prepare: Callable[[], Any], forked: bool
+    connection: Connection,
+    serve: Callable[[Channel[Any, Any]], None],
+    prepare: Callable[[], Any],
+    forked: bool,
 ) -> None:
     """Run tasks until the parent closes the connection or dies."""
     if not forked:  # A forked task must see Ctrl-C, to stop the programs that it started.
@@ -202,16 +271,8 @@ def _run_worker(
     prepare()
     gc.freeze()  # Imported objects never become garbage, so do not scan them again.
     connection.send(None)
-    try:
-        while True:
-            task = connection.recv()
-            try:
-                result = function(task)
-            except Exception as error:
-                result = _Raised(error, traceback.format_exc())
-            connection.send(result)
-    except (EOFError, KeyboardInterrupt):
-        return
+    with suppress(KeyboardInterrupt):
+        serve(Channel(connection))
 
 
 def _exit_with_parent() -> None:

@@ -7,7 +7,7 @@ With ``read_requests``, a run also checks that each acknowledged write was appli
 A test has four stages, ``plan``, ``run``, ``judge`` and ``report``, which ``search`` connects.
 """
 
-from kube_actors.chaos.plan import Limits, Plan, Probe, read_faults, read_requests
+from kube_actors.chaos.plan import Limits, Plan, Probe, read_client, read_faults, read_requests
 from kube_actors.chaos.report import (
     HEAD,
     Result,
@@ -25,8 +25,10 @@ from kube_actors.chaos.report import (
     worst_rows,
     write_report,
 )
+from kube_actors.chaos.run import BrokenClient
 from kube_actors.chaos.search import (
     Interrupted,
+    confirm,
     run_once,
     run_seed,
     run_seeds,
@@ -35,6 +37,9 @@ from kube_actors.chaos.search import (
 )
 
 __all__ = [
+    "BrokenClient",
+    "read_client",
+    "confirm",
     "HEAD",
     "Interrupted",
     "Limits",

@@ -46,10 +46,12 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
     "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
+    "--client": ("The same, by the functions write(value) and read() of a Python file.", _FILE),
     "--rate": ("Requests a second to each Service [default: 10; real time: 1].", {"type": Limit()}),
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
     "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
     "--max-drain": ("Fail if a pod holds up a drain for longer.", _LIMIT),
+    "--max-stale": ("Fail if reads lack a value for longer, or have one that vanishes.", _LIMIT),
     "--always": ("Checks that hold after every change.", _PATHS),
     "--expect": ("Checks that hold after recovery.", _PATHS),
     "--model": ("The model of the pods' history [default: the first that fits].", {}),
@@ -93,6 +95,10 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
 
     if faults and options["schedule"]:
         raise ValueError("--fault selects generated faults and cannot be used with --schedule")
+    if options["client"] and options["requests"]:
+        raise ValueError("--client takes the place of --requests: give only one of them")
+    if options["max_stale"] is not None and not (options["client"] or options["requests"]):
+        raise ValueError("--max-stale judges reads, so it needs --client or --requests")
     if options["model"] not in (None, *MODELS):
         raise ValueError(
             f"--model: unknown model {options['model']!r}; choose from {', '.join(MODELS)}"
@@ -128,6 +134,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         model=options["model"] or "",
         excluded=options["exclude"],
         jumps=not options["no_jumps"],
+        client=options["client"] and chaos.read_client(options["client"]),
     )
     return choose_pods(plan, options)
 
@@ -150,10 +157,14 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     images = in_file.get("images", {}) | plan.cluster["images"]
     usages = pod_programs.survey(objects_of(plan.manifests), images)
     real = sorted(runtimes - {"simulated"})
-    may_choose = options["images"] is not None and "simulated" not in runtimes
+    may_choose = bool(options["images"] or plan.client) and "simulated" not in runtimes
     network = options["pod_network"] or in_file.get("pod_network")
     if in_file.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
         network = network or "loopback"
+    elif plan.client and options["real_time"]:
+        network = network or "namespaces"
+    needs = [need, *(f"the cluster file has the runtime {name}" for name in real)]
+    needs += ["--client runs as a real process"] * bool(plan.client)
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
@@ -161,8 +172,10 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         skip_idle=options["skip_idle"],
         may_choose=may_choose,
         pod_network=network,
-        need=need or (f"the cluster file has the runtime {real[0]}" if real else ""),
+        need=next(filter(None, needs), ""),
     )
+    if choice.time == "virtual" and plan.client:
+        raise ValueError("; ".join(("--client needs real pods, on skipped time", *choice.notes)))
     if choice.time == "virtual" and real:
         path = options["config"]
         raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
@@ -247,4 +260,4 @@ def _read_limits(options: dict[str, Any]) -> "Limits":
             raise ValueError(
                 f"--max-errors: expected a count or a share such as 1%, got {text!r}"
             ) from None
-    return Limits(options["max_outage"], errors, share, options["max_drain"])
+    return Limits(options["max_outage"], errors, share, options["max_drain"], options["max_stale"])

@@ -6,6 +6,7 @@ import sys
 import textwrap
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
+from functools import partial
 from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -27,9 +28,13 @@ from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:
     from kube_actors.chaos import Plan, Result, Row
+    from kube_actors.faults import Schedule
 
 _LOG_COLUMNS = 180
 _COLUMN_MIN = 12
+_WHOLE_LOGS_MAX = 200
+"""After this many runs, one that passed keeps only the last lines of its logs."""
+_LOG_LINES = 100
 _LIMIT_FLAGS = ("--always", "--max-outage", "--max-errors", "--max-drain")
 _PLAIN_NAMES = {"-", "base", "chart", "deploy", "helm", "k8s", "kubernetes", "manifests"}
 
@@ -59,7 +64,8 @@ class SetUpError(click.ClickException):
     "--repeats",
     type=click.IntRange(0, 100),
     metavar="N",
-    help="Repeat a failing run, and count its recurrences [default: 2 on skipped time, else 0].",
+    help="Repeat each failing run, and count its recurrences [default: on skipped time, the first "
+    "of each kind, once].",
 )
 @campaign_options(runs=1, fault="Inject only these faults or groups of faults.")
 def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
@@ -70,6 +76,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     from attrs import evolve
 
     from kube_actors.api import StatusError, UnknownKind
+    from kube_actors.chaos import BrokenClient
 
     test = _Test(campaign, options)
     try:
@@ -78,7 +85,7 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
             test.run(plan)
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
-    except ChildProcessError as error:
+    except (ChildProcessError, BrokenClient) as error:
         raise SetUpError(str(error)) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
         raise click.UsageError(str(error)) from None
@@ -106,9 +113,13 @@ class _Test:
             self._run(choose_pods(plan, self._options, str(need)))
 
     def _run(self, plan: "Plan") -> None:
+        from attrs import evolve
+
         from kube_actors import chaos
         from kube_actors.campaign import Budget
 
+        # On skipped time, repeats take long, so they follow when every finding has been printed.
+        searching = evolve(plan, repeats=0) if plan.skip_idle else plan
         campaign, jobs = self._campaign, self._campaign.jobs or 1
         only = self._options["sweep_only"]
         if only and (
@@ -121,7 +132,11 @@ class _Test:
             )
         budget = Budget(expired=lambda: campaign.expired() and bool(self.results[-1].injected))
         if only or self._wants_sweep(plan):
-            self._collect(chaos.run_sweep(plan, campaign.seeds[0], jobs=jobs, budget=budget), 0)
+            bar = ProgressBar(0, "runs of the sweep")
+            planned = partial(setattr, bar, "total")
+            seed = campaign.seeds[0]
+            runs = chaos.run_sweep(searching, seed, jobs=jobs, budget=budget, planned=planned)
+            self._collect(runs, bar)
         if is_cut := budget.reached:
             echo("warning: --time ended the sweep")
         is_broken = any(result.violation for result in self.results[:1])
@@ -132,8 +147,12 @@ class _Test:
             )
         if not (only or is_broken or (is_swept and campaign.expired())):
             shrink = self._options["shrink"]
-            runs = chaos.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=shrink, budget=budget)
-            self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
+            seeds = campaign.seeds
+            runs = chaos.run_seeds(searching, seeds, jobs=jobs, shrink=shrink, budget=budget)
+            total = len(seeds) * (campaign.seeds_given or not campaign.time_s)
+            self._collect(runs, ProgressBar(total, "seeds"))
+        if plan.skip_idle:
+            self._confirm(plan)
         if not any(result.violation for result in self.results):
             chaos.require_checked(plan.limits, self.results)
             has_injected = any(result.injected for result in self.results)
@@ -147,6 +166,17 @@ class _Test:
         if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
             self.rows = chaos.try_remedies(plan, self.rows, jobs=jobs)
+
+    def _confirm(self, plan: "Plan") -> None:
+        """Repeat the failures on a new application. Without --repeats, --time ends that too."""
+        from kube_actors import chaos
+
+        wanted = (run for run in self.results if plan.repeats or not self._campaign.expired())
+        for result in chaos.confirm(plan, wanted):
+            echo(f"{result.name}: {result.recurrence}, alone on a new application")
+            if result.series and not result.recurrences:
+                replay = self.replays[result.name] = self._replay(result, result.series)
+                echo(f"replay with the faults before it: {replay}")
 
     def _wants_sweep(self, plan: "Plan") -> bool:
         """Decide whether the sweep runs, and say how to add it if the seeds take its place."""
@@ -164,15 +194,15 @@ class _Test:
     def _is_on(self, name: str, default: bool) -> bool:
         return default if self._options[name] is None else bool(self._options[name])
 
-    def _collect(self, runs: "Generator[Result, None, None]", total: int) -> None:
+    def _collect(self, runs: "Generator[Result, None, None]", bar: ProgressBar) -> None:
         from kube_actors.chaos import Interrupted
 
         try:
-            with closing(runs), ProgressBar(total, "seeds") as bar:
+            with closing(runs), bar:
                 for done, result in enumerate(runs, 1):
                     bar.clear()
                     self._add(result)
-                    if done < total:
+                    if done < bar.total:
                         bar.update(done)
         except Interrupted as interrupt:
             self.results.append(interrupt.result)
@@ -182,7 +212,12 @@ class _Test:
     def _add(self, result: "Result") -> None:
         require_simulated(result, self._options)
         if result.set_up_error:
-            raise SetUpError(f"{result.set_up_error} (a set-up error, in the run of {result.name})")
+            first, newline, rest = result.set_up_error.partition("\n")
+            raise SetUpError(
+                f"{first} (a set-up error, in the run of {result.name}){newline}{rest}"
+            )
+        if len(self.results) >= _WHOLE_LOGS_MAX and not result.violation:
+            del result.pod_logs[:-_LOG_LINES]
         self.results.append(result)
         self._print(result)
 
@@ -195,25 +230,34 @@ class _Test:
         echo(f"{result.name}: {verdict}{'' if result.group else extent}")
         echo(*(f"  {text}" for text in run_notes(result)))
         if found:
-            replay = self.replays[result.name] = self._replay(result)
+            replay = self.replays[result.name] = self._replay(result, result.schedule)
             echo_report(found)
             echo(*finding_of(result, replay).details, f"replay: {replay}")
         if down := outages(result):
             echo(f"  down: {', '.join(down)}")
 
-    def _replay(self, result: "Result") -> str:
+    def _replay(self, result: "Result", schedule: "Schedule") -> str:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
         from kube_actors.serialization import output_kinds, write_attachment
 
         # They did not apply to such a run, and would fail its replay for another reason.
-        unused = _LIMIT_FLAGS if result.is_preparation else ()
+        is_of_data = result.violation is not None and not result.violation.invariant.startswith(
+            "max-"
+        )
+        unused = (
+            _LIMIT_FLAGS
+            if result.is_preparation or (schedule is result.series and is_of_data)
+            else ()
+        )
         words = ["kube-actors", "chaos", "run", *plan_words(self._options, unused)]
         words += ["--seed", str(result.seed), "--no-shrink", "--no-remedies"]
-        text = result.schedule.to_text()
+        text = schedule.to_text()
         if self._campaign.report is None:
             line = text.replace("\n", "")
             return f"echo {shlex.quote(line)} | {shlex.join(words)} --schedule -"
-        stem = f"sweep-{len(self.results) - 1}" if result.group else f"seed-{result.seed}"
+        number = next(index for index, each in enumerate(self.results) if each is result)
+        stem = f"sweep-{number}" if result.group else f"seed-{result.seed}"
+        stem += "-series" * (schedule is result.series)
         path = write_attachment(self._campaign.report / f"{stem}.json", text, output_kinds.SCHEDULE)
         return shlex.join([*words, "--schedule", str(path)])
 

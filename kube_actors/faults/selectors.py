@@ -12,6 +12,8 @@
 ``1 of node/* draw 3``                  the same choice wherever a run uses this number
 ``pod/a/*|pod/b/*[app=web]``            pods that match one of the globs
 ``pod[where status.phase=Running]``     pods by a field, an annotation or a label of their node
+``members 2-3 of statefulset/db``       in a chaos run, a workload's pods by rank; 1 is the primary
+``node of member 1 of statefulset/db``  their nodes
 ``master/1,master/2``                   a union
 ====================================  ==========================================================
 
@@ -42,6 +44,10 @@ _SELECTOR: Final = re.compile(
     r"(?P<pattern>[^\s\[\],]+)(?:\[(?!where \S+=)(?P<labels>[^\[\]]+)\])?"
     r"(?P<conditions>(?:\[where [^\[\]]+\])*)"
     r"(?: +seed +(?P<seed>[0-9]{1,20})| +draw +(?P<draw>[0-9]{1,20}))?"
+)
+_MEMBERS: Final = re.compile(
+    r"(?P<nodes>nodes? +of +)?members? +(?P<first>[0-9]{1,9})(?:-(?P<last>[0-9]{1,9}))? +of +"
+    r"(?P<workloads>[^\s\[\],*?]+)"
 )
 _COMMA_OUTSIDE_BRACKETS: Final = re.compile(r",(?![^\[]*\])")
 
@@ -75,6 +81,8 @@ class Selector:
 
     ``count`` is how many of the matches to sample (0: all). It is a percentage if ``percent`` is
     true. If ``least`` is not 0, the size is drawn from ``least`` to ``count``.
+    With ``members``, a first and a last rank, ``pattern`` has workloads, and the targets are their
+    pods of these ranks or, ``of_nodes``, the nodes of those.
     """
 
     text: str
@@ -88,6 +96,8 @@ class Selector:
     at_most: bool = False
     draw: int | None = None
     conditions: tuple[Condition, ...] = ()
+    members: tuple[int, int] | None = None
+    of_nodes: bool = False
 
     @property
     def _globs(self) -> list[str]:
@@ -97,7 +107,7 @@ class Selector:
     def is_name(self) -> bool:
         """True if the selector is the plain name of one target."""
         is_glob = "*" in self.pattern or "?" in self.pattern or len(self._globs) > 1
-        is_filtered = self.labels is not None or self.conditions
+        is_filtered = self.labels is not None or self.conditions or self.members
         return not (is_glob or is_filtered or self.role or self.count)
 
     def matches(self, target: Target) -> bool:
@@ -120,6 +130,13 @@ def parse_selectors(text: str) -> tuple[Selector, ...]:
 
 
 def _parse(text: str) -> Selector:
+    if ranks := _MEMBERS.fullmatch(text):
+        first, last = int(ranks["first"]), int(ranks["last"] or ranks["first"])
+        if not 1 <= first <= last:
+            raise ValueError(f"{text!r}: ranks go upwards from 1, as in 'members 2-3 of …'")
+        return Selector(
+            text, ranks["workloads"], members=(first, last), of_nodes=bool(ranks["nodes"])
+        )
     found = _SELECTOR.fullmatch(text)
     if found is None:
         raise ValueError(
@@ -202,6 +219,8 @@ def select(
 
 
 def _select_one(selector: Selector, targets: Sequence[Target], random: Random) -> list[str]:
+    if selector.members:
+        raise UnknownTarget(f"{selector.text!r}: only chaos run ranks pods; give their names")
     matched = sorted({target.name for target in targets if selector.matches(target)})
     if not matched:
         problem = "is called" if selector.is_name else "matches"

@@ -159,7 +159,7 @@ class ClusterNetwork:
         runs to completion even if the caller is cancelled. Raises OSError.
         """
         tool, *arguments = command.split()
-        return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
+        return await run_tool(tool, (*self.enter(number), self._tools[tool], *arguments), lines)
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
         """Run nftables commands in the network namespace with the given number.
@@ -172,7 +172,7 @@ class ClusterNetwork:
         long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
         if long:
             try:
-                await run_tool("nft", (*self._enter(number), *_script("transaction")), commands)
+                await run_tool("nft", (*self.enter(number), *_script("transaction")), commands)
                 return
             except OSError as error:
                 if not any(each in str(error) for each in _DIVIDE):
@@ -180,7 +180,8 @@ class ClusterNetwork:
         for batch in batched(commands, _BATCH_CHARACTERS) if long else (commands,):
             await self.run(number, "nft -f -", batch)
 
-    def _enter(self, number: int) -> tuple[str, ...]:
+    def enter(self, number: int) -> tuple[str, ...]:
+        """Return the words before a command that run it in a network namespace."""
         return (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
 
     def _ask(self, order: str) -> int:

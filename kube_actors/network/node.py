@@ -80,14 +80,21 @@ class NodeNetwork:
     ``fabric`` is the cluster's network, whose router connects the nodes. ``link`` is the router's
     interface for this node, and ``path`` is the file of the node's namespace. ``balancers`` is the
     block of loopback addresses on which the host's load balancers listen; pods route it to their
-    node like Service addresses.
+    node like Service addresses. ``number`` is a namespace to use in place of a new one.
     """
 
-    def __init__(self, fabric: ClusterNetwork, address: str, pod_cidr: str, balancers: str) -> None:
+    def __init__(
+        self,
+        fabric: ClusterNetwork,
+        address: str,
+        pod_cidr: str,
+        balancers: str,
+        number: int | None = None,
+    ) -> None:
         self._balancers = balancers
         self.fabric, self.address, self.pod_cidr = fabric, address, pod_cidr
         self.pod_cidrs = self._both(pod_cidr)
-        self.number = fabric.namespace(routes=True)
+        self.number = fabric.namespace(routes=True) if number is None else number
         self.link, self.path = f"node{self.number}", fabric.path(self.number)
         self._pods: dict[str, AttachedPod] = {}
         self._links = itertools.count(1)

@@ -15,10 +15,12 @@ from kube_actors.proxy.load_balancer import (
 )
 from kube_actors.proxy.nftables import Nftables, try_nftables
 from kube_actors.proxy.resolver import ServiceResolver, by_service, draw_lag_s
+from kube_actors.proxy.router import route_services
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
 from kube_actors.proxy.tcp import run_host_ports
 
 __all__ = [
+    "route_services",
     "AddressesExhausted",
     "Balancer",
     "Frontend",

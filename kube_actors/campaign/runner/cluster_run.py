@@ -80,6 +80,10 @@ class ClusterRun(ABC, Generic[R]):
     def outcome(self) -> R:
         """Return the outcome, also after ``stop``. It is called before the cluster shuts down."""
 
+    async def go_on(self) -> bool:
+        """After the recovery, return True for further faults and another recovery."""
+        return False
+
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         """Run ``main`` in a new event loop; by default as ``kube_actors.run`` does."""
         seed = None if self.real_time else self.seed
@@ -192,17 +196,20 @@ class ClusterRun(ABC, Generic[R]):
     async def _run_phases(self) -> None:
         """Run set-up, faults and recovery, then cancel the background tasks.
 
-        ``now_s`` restarts from 0 after the set-up.
+        ``now_s`` restarts from 0 after the set-up, and after each ``go_on``.
         """
         self.cluster.faults.logs_warnings = False  # The campaign reports those of the handles.
         self.cluster.faults.listeners.append(self._track_injection)
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:
             await self.set_up()
-            self._began_s = anyio.current_time()
-            with self.observing():
-                await self.disturb()
-                await self.recover()
+            while True:
+                self._began_s = anyio.current_time()
+                with self.observing():
+                    await self.disturb()
+                    await self.recover()
+                if not await self.go_on():
+                    break
             self.stop()
 
     def _track_injection(self, handle: FaultHandle) -> None:

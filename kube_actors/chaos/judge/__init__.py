@@ -10,18 +10,23 @@ from kube_actors.chaos.judge.findings import (
     ManyErrors,
     RunFinding,
     RunVerdict,
+    StaleReads,
     Stall,
     Starvation,
     Trouble,
     UnfinishedReads,
     Unstartable,
+    UnusableClient,
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "is_damaged",
+    "StaleReads",
+    "UnusableClient",
     "CutShort",
     "FewRequests",
     "LongOutage",

@@ -11,7 +11,8 @@ NO_LIMIT: Final = Exemption(
 )
 RESTART: Final = Exemption(
     "restart",
-    "Requests failed while the sweep restarted all pods, which no manifest can serve through.",
+    "Requests failed while the sweep restarted all pods or left a group without a majority, which "
+    "no system can serve through.",
 )
 LEFT_OUT: Final = Exemption(
     "left-out",
@@ -38,6 +39,15 @@ STANDBY_REPLICA: Final = Exemption(
 UNACKNOWLEDGED_WRITE: Final = Exemption(
     "unacknowledged-write", "A write that failed or timed out was applied more than once."
 )
+STALE_READ: Final = Exemption(
+    "stale-read",
+    "A read during the faults lacked a value that was known to be there, and `--max-stale` allows "
+    "that or was not given.",
+)
+VANISHED_READ: Final = Exemption(
+    "vanished-read",
+    "A value that was never acknowledged was read, and then gone, and `--max-stale` was not given.",
+)
 UNDECIDED_HISTORY: Final = Exemption(
     "undecided-history",
     "The pods' history is too hard to judge or has no completed operation, and `--model` was not "
@@ -63,6 +73,8 @@ EXEMPTIONS: Final = (
     LAGGING_REPLICA,
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,
+    STALE_READ,
+    VANISHED_READ,
     UNDECIDED_HISTORY,
     MISSED_FAULT,
     UNREACHABLE_POD,

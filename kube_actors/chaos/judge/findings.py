@@ -6,7 +6,7 @@ from attrs import frozen
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
-from kube_actors.checkers import WriteAudit
+from kube_actors.checkers import ReadAudit, WriteAudit
 from kube_actors.checkers.linearizability import Judgement, Model
 from kube_actors.node.runtimes import Property
 
@@ -42,11 +42,26 @@ class FewRequests:
 
 @frozen
 class WrongWrites:
-    """Acknowledged writes were lost or applied twice, on the ``wrong`` replicas only."""
+    """Acknowledged writes were lost or applied twice, on the ``wrong`` replicas only.
+
+    Attributes:
+        were_read: How many of the lost ones a read had during the faults.
+        page_size: The number of values that were read, if they look like a full page.
+    """
 
     audit: WriteAudit
     wrong: tuple[str, ...]
     right: tuple[str, ...]
+    were_read: int = 0
+    page_size: int = 0
+
+
+@frozen
+class StaleReads:
+    """Reads lacked values for longer than the limit, or had values that are gone."""
+
+    audit: ReadAudit
+    limit_s: float
 
 
 @frozen
@@ -70,6 +85,7 @@ Detail = (
     | Property
     | WrongHistory
     | WrongWrites
+    | StaleReads
     | UnfinishedReads
     | LongOutage
     | ManyErrors
@@ -117,7 +133,14 @@ class Unstartable:
     message: str
 
 
-Trouble = Stall | Starvation | Unstartable
+@frozen
+class UnusableClient:
+    """The user's client file never succeeded before the faults."""
+
+    stop: Stop
+
+
+Trouble = Stall | Starvation | Unstartable | UnusableClient
 
 
 @frozen
@@ -133,6 +156,7 @@ class RunVerdict:
         writes: What became of the writes, if that could be found out.
         starved: The outages that waits for a processor have lengthened.
         is_history_undecided: True if the pods logged a history that could not be judged.
+        reads: What the reads during the faults showed, if one succeeded.
     """
 
     findings: tuple[RunFinding, ...]
@@ -143,6 +167,7 @@ class RunVerdict:
     writes: WriteAudit | None
     starved: tuple[Starvation, ...]
     is_history_undecided: bool
+    reads: ReadAudit | None = None
 
 
 Observations = list[RunFinding | Exempted]

@@ -14,15 +14,17 @@ from kube_actors.chaos.judge.findings import (
     LongOutage,
     ManyErrors,
     RunFinding,
+    StaleReads,
     Stall,
     Starvation,
     Trouble,
     Unstartable,
+    UnusableClient,
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.plan import REQUEST_S, Limits
-from kube_actors.chaos.record import Record, Stop
+from kube_actors.chaos.plan import REQUEST_S, Plan
+from kube_actors.chaos.record import NoFirstResponse, Record, Stop
 from kube_actors.node.runtimes import Property
 
 _NOT_STARTED: Final = ("StartError", "CreateContainerError", "RunContainerError")
@@ -44,13 +46,17 @@ _STARVED_SHARE_FATAL: Final = 0.5
 """Pods that waited for this share of a start or a recovery had no fair chance to finish it."""
 
 
-def find_trouble(limits: Limits, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
+def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> Trouble | None:
     """Return trouble that may have hidden a finding, or that explains every one."""
+    limits = plan.limits
+    if plan.client and record.stop and isinstance(record.stop.problem, NoFirstResponse):
+        return UnusableClient(record.stop)
     if not findings:
         blind_s = max(_BLIND_S, limits.outage_s or 0)
         stalls = record.stalls if limits.on_requests and not record.is_preparation else ()
         return next((Stall(*stall) for stall in stalls if stall[1] - stall[0] > blind_s), None)
-    if any(isinstance(found.detail, Property | WrongHistory | WrongWrites) for found in findings):
+    of_data = (Property, WrongHistory, WrongWrites, StaleReads)
+    if any(isinstance(found.detail, of_data) for found in findings):
         return None
     if record.stop and findings[0].invariant in ("start", "recovery"):
         return _unstartable(record) or _starved_until(record.stop, record)

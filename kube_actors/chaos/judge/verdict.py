@@ -7,11 +7,20 @@ from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.exemptions import BARE_POD, RECOVERED_CRASH, UNDECIDED_HISTORY
 from kube_actors.chaos.judge.faults import find_crashes, judge_misses
-from kube_actors.chaos.judge.findings import Observations, RunFinding, RunVerdict, WrongHistory
+from kube_actors.chaos.judge.findings import (
+    FewRequests,
+    LongOutage,
+    ManyErrors,
+    Observations,
+    RunFinding,
+    RunVerdict,
+    StaleReads,
+    WrongHistory,
+)
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
-from kube_actors.chaos.judge.writes import judge_writes
+from kube_actors.chaos.judge.writes import judge_reads, judge_writes
 from kube_actors.chaos.plan import Limits, Plan
-from kube_actors.chaos.record import NoFirstResponse, Record
+from kube_actors.chaos.record import Holdup, NoFirstResponse, Record, Silence
 from kube_actors.checkers import linearizability
 from kube_actors.checkers.linearizability import MODELS, HistoryError, Verdict
 from kube_actors.invariants import Violation
@@ -32,11 +41,13 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         raise ValueError(f"a fault could not be injected: {error}")
     model, of_history = _judge_history(plan, record)
     audit, of_writes = judge_writes(plan, record)
+    reads, of_reads = judge_reads(plan, record)
     seen = [
         *_stop(record),
         *_violated_properties(record),
         *of_history,
         *of_writes,
+        *of_reads,
         *judge_availability(plan.limits, record),
         *missed,
     ]
@@ -47,18 +58,27 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record) | {
         "acknowledged writes": audit,
+        "max-stale": reads and plan.limits.stale_s is not None,
         f"linearizability ({model})": model,
     }
     return RunVerdict(
         findings,
-        find_trouble(plan.limits, record, findings),
+        find_trouble(plan, record, findings),
         tuple(dict.fromkeys(each for each in seen if isinstance(each, Exempted))),
         tuple(name for name, is_checked in checks.items() if is_checked),
         tuple(crashes),
         audit,
         tuple(find_starvation(record)),
         is_history_undecided=bool(record.history) and not model,
+        reads=reads,
     )
+
+
+def is_damaged(record: Record, verdict: RunVerdict) -> bool:
+    """Check whether a run left its application in a state that could spoil another run."""
+    passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
+    has_lasting = any(not isinstance(finding.detail, passing) for finding in verdict.findings)
+    return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 
 def _stop(record: Record) -> Iterator[RunFinding]:

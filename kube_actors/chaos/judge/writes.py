@@ -3,22 +3,33 @@
 import math
 from collections.abc import Sequence
 from functools import cache, partial
+from itertools import pairwise
+from typing import Final
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import (
     LAGGING_REPLICA,
+    STALE_READ,
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,
+    VANISHED_READ,
 )
-from kube_actors.chaos.judge.findings import Observations, RunFinding, UnfinishedReads, WrongWrites
-from kube_actors.chaos.plan import Plan, Requests
+from kube_actors.chaos.judge.findings import (
+    Observations,
+    RunFinding,
+    StaleReads,
+    UnfinishedReads,
+    WrongWrites,
+)
+from kube_actors.chaos.plan import Plan, WriteCheck
 from kube_actors.chaos.record import Read, Record, WriteHistory
-from kube_actors.checkers import WriteAudit, audit_writes
+from kube_actors.checkers import ReadAudit, SetRead, WriteAudit, audit_reads, audit_writes
 
 _Counts = frozenset[tuple[str, int]]
+_FULL_S: Final = 5.0
 
 
-def reads_left_s(requests: Requests, history: WriteHistory) -> float:
+def reads_left_s(check: WriteCheck, history: WriteHistory) -> float:
     """Return for how much longer the reads must go on; 0 if they have a result.
 
     A loss is final once it is seen ``settle_s`` after the last change. A pass needs ``watch_s`` in
@@ -30,18 +41,18 @@ def reads_left_s(requests: Requests, history: WriteHistory) -> float:
     answered = [read for reads in history.rounds for read in reads if read.counts is not None]
     first_seen_s = {read.counts: read.ended_s for read in reversed(answered)}
     changed_s = max(first_seen_s.values())
-    audit = cache(partial(_audit, requests, history))
+    audit = cache(partial(_audit, check, history))
     if any(audit(read.counts).lost for read in _last_answers(history)):
-        since_s, needed_s = changed_s, requests.settle_s
+        since_s, needed_s = changed_s, check.settle_s
     else:
         recent = (read for read in answered if read.ended_s >= changed_s)
         since_s = max([changed_s, *(read.ended_s for read in recent if audit(read.counts).lost)])
-        needed_s = max(requests.watch_s, requests.settle_s if _went_back(answered) else 0)
+        needed_s = max(check.watch_s, check.settle_s if _went_back(answered) else 0)
     return max(needed_s - max(history.rounds[-1][0].began_s - since_s, 0), 0)
 
 
-def _audit(requests: Requests, history: WriteHistory, counts: _Counts | None) -> WriteAudit:
-    return audit_writes(history.writes, dict(counts or ()), requests.occurrences)
+def _audit(check: WriteCheck, history: WriteHistory, counts: _Counts | None) -> WriteAudit:
+    return audit_writes(history.writes, dict(counts or ()), check.occurrences)
 
 
 def _failed_read(history: WriteHistory) -> Read | None:
@@ -70,40 +81,102 @@ def _went_back(reads: Sequence[Read]) -> bool:
 
 def judge_writes(plan: Plan, record: Record) -> tuple[WriteAudit | None, Observations]:
     """Return what became of the writes, on the worst replica for each, and what was wrong."""
-    requests, history = plan.requests, record.writes
-    if requests is None or history is None:
+    check, history = plan.write_check, record.writes
+    if check is None or history is None:
         return None, []
-    if reads_left_s(requests, history):
+    if reads_left_s(check, history):
         unfinished = UnfinishedReads(plan.read_timeout_s, _failed_read(history))
-        service = requests.read.target.service_name
+        service = plan.requests.read.target.service_name if plan.requests else history.subject
         return None, [RunFinding("unchecked-writes", service, record.end_s, unfinished)]
 
-    audit = cache(partial(_audit, requests, history))
+    audit = cache(partial(_audit, check, history))
 
     def is_wrong(read: Read) -> bool:
         return bool(audit(read.counts).lost or audit(read.counts).duplicated)
 
-    service, last = requests.write.target.service_name, _last_answers(history)
-    lost = {write for read in last for write in audit(read.counts).lost}
-    duplicated = {write for read in last for write in audit(read.counts).duplicated}
-    total = audit(last[0].counts)._replace(
-        lost=tuple(write for write in history.writes if write in lost),
-        duplicated=tuple(write for write in history.writes if write in duplicated),
-    )
+    service, last = history.subject, _last_answers(history)
+    total = _total(history, [audit(read.counts) for read in last])
     wrong = tuple(read.replica for read in last if is_wrong(read))
     right = tuple(read.replica for read in last if not is_wrong(read))
     found: Observations = []
     if wrong:
-        invariant = "lost-writes" if lost else "duplicate-writes"
-        found.append(RunFinding(invariant, service, record.end_s, WrongWrites(total, wrong, right)))
+        invariant = "lost-writes" if total.lost else "duplicate-writes"
+        seen = {value for read in history.during for value, _ in read.counts or ()}
+        were_read = sum(write.value in seen for write in total.lost)
+        detail = WrongWrites(total, wrong, right, were_read, _page_size(history, last))
+        found.append(RunFinding(invariant, service, record.end_s, detail))
     standbys = {read.replica for read in history.rounds[-1] if read.counts is None}
     found += (Exempted(STANDBY_REPLICA, replica) for replica in sorted(standbys))
     # A read that failed has no values, and so is wrong too.
     lagging = {read.replica for reads in history.rounds for read in reads if is_wrong(read)}
     lagging -= {*wrong, *standbys}
     found += (Exempted(LAGGING_REPLICA, replica or service) for replica in sorted(lagging))
-    unacknowledged = {write.value for write in history.writes if not write.acknowledged}
+    own = history.writes[history.earlier :]
+    unacknowledged = {write.value for write in own if not write.acknowledged}
     counts = (pair for read in last for pair in read.counts or ())
-    repeated = {value for value, count in counts if count > requests.occurrences} & unacknowledged
+    repeated = {value for value, count in counts if count > check.occurrences} & unacknowledged
     found += (Exempted(UNACKNOWLEDGED_WRITE, value) for value in sorted(repeated))
     return total, found
+
+
+def _total(history: WriteHistory, audits: Sequence[WriteAudit]) -> WriteAudit:
+    """Unite the replicas' audits. A write of an earlier run counts only if it went wrong."""
+    lost = {write for audit in audits for write in audit.lost}
+    duplicated = {write for audit in audits for write in audit.duplicated}
+    counted = {*history.writes[history.earlier :], *lost, *duplicated}
+    acknowledged = sum(write.acknowledged for write in counted)
+    return WriteAudit(
+        acknowledged,
+        len(counted) - acknowledged,
+        tuple(write for write in history.writes if write in lost),
+        tuple(write for write in history.writes if write in duplicated),
+    )
+
+
+def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
+    """Return the number of values in the last reads if they look like a full page, or else 0.
+
+    Such a page has the oldest or the newest values, and no read has more. Its size is round, or an
+    earlier read had as many although writes went on.
+    """
+    values = {value for value, _ in last[0].counts or ()}
+    order = [write.value in values for write in history.writes if write.acknowledged]
+    reads = (*history.during, *last)
+    sizes = [len(read.counts) for read in reads if read.counts is not None and read.asked is None]
+    changes = sum(one != other for one, other in pairwise(order))
+    if not (values and changes == 1 and last[0].asked is None and max(sizes) == len(values)):
+        return 0
+    written_s = max(history.acknowledged_s.values(), default=-math.inf)
+    was_full = any(
+        len(read.counts or ()) == len(values) and read.ended_s < written_s - _FULL_S
+        for read in history.during
+    )
+    return len(values) if was_full or len(values) % 10 == 0 else 0
+
+
+def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:
+    """Return what the reads during the faults lacked, and what they had that is gone."""
+    check, history = plan.write_check, record.writes
+    if check is None or history is None or reads_left_s(check, history):
+        return None, []
+    final = {value for read in _last_answers(history) for value, _ in read.counts or ()}
+    reads = [
+        SetRead(read.began_s, read.ended_s, dict(read.counts), read.asked)
+        for read in history.during
+        if read.counts is not None
+    ]
+    if not reads:
+        return None, []
+    audit = audit_reads(reads, history.acknowledged_s, final)
+    # A read of single values asks only for acknowledged ones, whose loss is another finding.
+    is_whole = all(read.asked is None for read in history.rounds[-1])
+    gone = (v for v in audit.vanished if is_whole and v not in history.acknowledged_s)
+    audit = audit._replace(vanished=tuple(gone))
+    limit_s = plan.limits.stale_s
+    if limit_s is not None and (audit.vanished or max(audit.stale_s.values(), default=0) > limit_s):
+        invariant = "vanished-reads" if audit.vanished else "stale-reads"
+        return audit, [
+            RunFinding(invariant, history.subject, record.end_s, StaleReads(audit, limit_s))
+        ]
+    exemptions = ((STALE_READ, audit.stale_s), (VANISHED_READ, audit.vanished))
+    return audit, [Exempted(exemption, history.subject) for exemption, seen in exemptions if seen]

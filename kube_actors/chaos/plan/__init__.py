@@ -27,6 +27,7 @@ from kube_actors.chaos.plan.application import (
     state_of,
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
+from kube_actors.chaos.plan.client_file import read_client
 from kube_actors.chaos.plan.experiments import (
     Experiment,
     combination,
@@ -34,15 +35,18 @@ from kube_actors.chaos.plan.experiments import (
     kill_duration_s,
     sweep,
 )
+from kube_actors.chaos.plan.groups import Group, Packets, find_groups, has_members, with_members
 from kube_actors.chaos.plan.plan import (
     DEFAULT_CLASS,
     REQUEST_S,
     VALUE,
+    ClientFile,
     Limits,
     Plan,
     Probe,
     Request,
     Requests,
+    WriteCheck,
 )
 from kube_actors.chaos.plan.redundancy import (
     HOSTNAME,
@@ -58,8 +62,20 @@ from kube_actors.chaos.plan.redundancy import (
     why_together,
 )
 from kube_actors.chaos.plan.requests_file import read_requests
+from kube_actors.chaos.plan.series import is_spent, needs_first_placement, placement_of
 
 __all__ = [
+    "has_members",
+    "is_spent",
+    "needs_first_placement",
+    "placement_of",
+    "read_client",
+    "ClientFile",
+    "WriteCheck",
+    "Group",
+    "Packets",
+    "find_groups",
+    "with_members",
     "DEFAULT_CLASS",
     "HEALTH_CHECK_S",
     "HOSTNAME",

@@ -1,6 +1,6 @@
 """The faults of a chaos test: a sweep of single faults, and seeded combinations. Pure."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from itertools import count
 from random import Random
@@ -15,7 +15,10 @@ from kube_actors.chaos.plan.application import (
     name_of,
     state_of,
 )
+from kube_actors.chaos.plan.group_faults import POWER_CUT_S, GroupFault, group_faults
+from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
+from kube_actors.chaos.plan.series import urgency
 from kube_actors.consensus import Node, Protocol, load_protocol
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
 
@@ -38,12 +41,14 @@ _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdow
 class Experiment(NamedTuple):
     """A run of the sweep. Those of one ``group`` differ only in which nodes they hit.
 
-    One that ``is_preparation`` only restarts or moves pods, and is judged by its recovery.
+    One that ``is_preparation`` leaves too few pods for any system to serve, or only moves them. It
+    is judged by its data and its recovery. ``title`` names it, if its faults do not read well.
     """
 
     group: str
     schedule: Schedule
     is_preparation: bool = False
+    title: str = ""
 
 
 def is_wanted(name: str, wanted: Collection[str]) -> bool:
@@ -80,19 +85,24 @@ def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
         yield faults.DiskSlow(pod, 2.0)
 
 
-def _real_pod_faults(workload: Workload, possible: Collection[str]) -> Iterator[Fault]:
-    """Yield a crash, a pause and a partition of a real pod.
+def _real_pod_faults(
+    workload: Workload, possible: Collection[str], groups: Sequence[Group]
+) -> Iterator[Fault]:
+    """Yield a crash, a pause and a partition from everything of a real pod.
 
-    Names and roles of pods differ between runs. Only the members of a StatefulSet keep their names,
-    and any of them may be the leader.
+    Names and roles of pods differ between runs. Only the members of a StatefulSet keep their names.
+    Any of them may be the leader, unless their traffic shows which is.
     """
+    own = next((group for group in groups if group.workloads == (workload.name,)), None)
     pods = [f"1 of {workload.selector}"]
     if workload.kind == "StatefulSet":
         pods = sorted(map(name_of, workload.pods))[:_MEMBERS_MAX]
     for pod in pods:
         yield faults.ContainerExit(pod, 137)
         lasting = (faults.Pause(pod), faults.Partition(pod))
-        yield from (fault for fault in lasting if fault.name in possible)
+        yield from (fault for fault in lasting if fault.name in possible and not own)
+    if own:
+        yield faults.Partition(own.selector(1))
 
 
 def _protocol_of(plan: Plan) -> type[Node] | None:
@@ -131,8 +141,12 @@ def sweep(
     scripted: Collection[str],
     real_pod_faults: Collection[str] = (),
     seed: int = 0,
+    groups: Sequence[Group] = (),
 ) -> list[Experiment]:
-    """Return one experiment for each node, zone, drain, rollout and workload, and the restarts."""
+    """Return one experiment for each node, zone, drain, rollout and workload, and the restarts.
+
+    Real pods also get the faults of their ``groups``, and the short and dangerous ones first.
+    """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
     durations = _REAL_PROGRAM_S if plan.real_time else _PROGRAM_S
@@ -152,7 +166,7 @@ def sweep(
             yield f"pod of {name}", faults.PodKill(f"1 of {workload.selector}"), None
             if not _runs_program(workload, scripted):
                 continue
-            real = _real_pod_faults(workload, real_pod_faults)
+            real = _real_pod_faults(workload, real_pod_faults, groups)
             for fault in real if plan.real_time else _program_faults(workload, app):
                 for_s = (
                     _jitter(durations[next(turns) % len(durations)], random)
@@ -166,11 +180,48 @@ def sweep(
         for group, fault, for_s in candidates()
     ]
     found += _restarts(plan, app, _jitter(0.5, random, 1))
+    if plan.real_time:
+        found[:0] = _replication_experiments(plan, app, groups, real_pod_faults, random)
+        found.sort(key=lambda experiment: urgency(experiment.schedule.entries[0]))
     return [
         experiment
         for experiment in found
         if all(is_wanted(entry.fault.name, plan.faults) for entry in experiment.schedule.entries)
     ]
+
+
+def _replication_experiments(
+    plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
+) -> Iterator[Experiment]:
+    """Yield a power cut of all nodes if there is data to lose, and the faults of each group."""
+    chosen = [(each, group) for group in groups for each in _group_faults(group, groups, possible)]
+    if plan.write_check and app.hosts:
+        everything = GroupFault("power cut of all nodes", faults.Kill("node/*"), POWER_CUT_S, False)
+        chosen.insert(0, (everything, Group((), ())))
+    for each, group in chosen:
+        workloads = [app.workloads[name] for name in group.workloads]
+        is_crashed_by_name = workloads and all(w.kind == "StatefulSet" for w in workloads)
+        if each.fault.name == "container-exit" and each.stopped == 1 and is_crashed_by_name:
+            continue
+        hosts = {state_of(pod).node for workload in workloads for pod in workload.pods}
+        is_everything = each.stopped == len(group.members) and hosts == set(app.hosts)
+        if each.fault.name == "kill" and is_everything and plan.write_check:
+            continue
+        entry = Entry(
+            _jitter(0.5, random, 1), each.fault, each.for_s and _jitter(each.for_s, random)
+        )
+        yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
+
+
+def _group_faults(
+    group: Group, groups: Sequence[Group], possible: Collection[str]
+) -> Iterator[GroupFault]:
+    """Yield those that reach the pods; only partitions if a part of the group is one itself."""
+    has_parts = any(set(other.workloads) < set(group.workloads) for other in groups)
+    for each in group_faults(group):
+        name = each.fault.name
+        if name in ("kill", "container-exit", *possible) and (name == "partition" or not has_parts):
+            yield each
 
 
 def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
@@ -279,6 +330,7 @@ def combination(
     masters: int,
     scripted: Collection[str],
     real_pod_faults: Collection[str] = (),
+    groups: Sequence[Group] = (),
 ) -> Schedule:
     """Generate overlapping faults, of which most hit the application and some the cluster.
 
@@ -310,7 +362,25 @@ def combination(
         fault, at_s = aimed[name](), round(random.uniform(0, 0.8 * duration_s), 2)
         for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
         entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
-    return Schedule(entries)
+    return Schedule([*entries, *_aimed_at_groups(plan, seed, groups, real_pod_faults)])
+
+
+def _aimed_at_groups(
+    plan: Plan, seed: int, groups: Sequence[Group], possible: Collection[str]
+) -> Iterator[Entry]:
+    """Yield two faults of each group. Under a limit, only such as a system can serve through."""
+    random = Random(f"{seed}/groups")
+    is_limited = bool(plan.limits.on_requests or plan.always)
+    for group in groups:
+        found = [
+            each
+            for each in _group_faults(group, groups, possible)
+            if is_wanted(each.fault.name, plan.faults) and (each.is_servable or not is_limited)
+        ]
+        for each in random.sample(found, min(2, len(found))):
+            for_s = each.for_s and round(min(each.for_s, 0.9 * plan.duration_s), 2)
+            at_s = round(random.uniform(0, 0.9 * plan.duration_s - (for_s or 0) + 0.01), 2)
+            yield Entry(at_s, each.fault, for_s)
 
 
 def _require_known(wanted: Collection[str], possible: list[str]) -> None:

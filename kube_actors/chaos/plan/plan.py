@@ -1,7 +1,9 @@
 """What a chaos test runs, and the limits by which it judges."""
 
 import re
+import sys
 from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
 from typing import Any, Final
 
 from attrs import Factory, frozen
@@ -15,6 +17,8 @@ VALUE: Final = "$VALUE"
 REQUEST_S: Final = 2.0
 """How long the load waits for a response."""
 DEFAULT_CLASS: Final = "standard"
+SETTLE_S: Final = 120.0
+WATCH_S: Final = 20.0
 _RATE: Final = 10.0
 _FIRST_WRITE_S: Final = 60.0
 
@@ -80,6 +84,23 @@ class Requests:
 
 
 @frozen
+class ClientFile:
+    """A Python file with the functions ``write`` and ``read``, and the Python that runs it.
+
+    The other fields mean what those of ``Requests`` do.
+    """
+
+    path: Path
+    interpreter: str = sys.executable
+    settle_s: float = SETTLE_S
+    watch_s: float = WATCH_S
+    occurrences: int = 1
+
+
+WriteCheck = Requests | ClientFile
+
+
+@frozen
 class Limits:
     """What one run may cost each Service. None sets no limit.
 
@@ -88,12 +109,14 @@ class Limits:
         errors: The number of failed requests.
         error_share: Their share of all requests, from 0 to 1.
         drain_s: The time for which a pod may hold up a drain.
+        stale_s: The time for which reads may lack a value that was acknowledged or read.
     """
 
     outage_s: float | None = None
     errors: int | None = None
     error_share: float | None = None
     drain_s: float | None = None
+    stale_s: float | None = None
 
     @property
     def on_requests(self) -> str:
@@ -123,8 +146,10 @@ class Plan:
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
         requests: The writes to send as load, and the read that checks them after recovery.
         repeats: How often a failing run is repeated; by default twice on skipped time, else never.
+            ``confirm`` has another default.
         excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
         jumps: False keeps all that ``skip_idle`` sets up, but waits in real time.
+        client: A file of functions to use in place of ``requests``; it needs real pods.
     """
 
     manifests: Sequence[Any]
@@ -150,6 +175,12 @@ class Plan:
     repeats: int | None = None
     excluded: Sequence[str] = ()
     jumps: bool = True
+    client: ClientFile | None = None
+
+    @property
+    def write_check(self) -> WriteCheck | None:
+        """The client whose acknowledged writes are checked, if there is one."""
+        return self.client or self.requests
 
     @property
     def load_rate(self) -> float:
@@ -165,8 +196,8 @@ class Plan:
     @property
     def read_timeout_s(self) -> float:
         """The time in which the final reads must have a result."""
-        requests = self.requests
-        return self.recover_s + (max(requests.settle_s, requests.watch_s) if requests else 0)
+        check = self.write_check
+        return self.recover_s + (max(check.settle_s, check.watch_s) if check else 0)
 
     @property
     def excluded_services(self) -> list[str]:

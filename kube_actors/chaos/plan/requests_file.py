@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import Factory, frozen
 
-from kube_actors.chaos.plan.plan import VALUE, Probe, Request, Requests
+from kube_actors.chaos.plan.plan import SETTLE_S, VALUE, WATCH_S, Probe, Request, Requests
 from kube_actors.serialization import Malformed, StrictConverter, read_document, shown
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
@@ -44,8 +44,8 @@ class _Read:
 class _File:
     write: _Write
     read: _Read
-    settle_s: float = 120
-    watch_s: float = 20
+    settle_s: float = SETTLE_S
+    watch_s: float = WATCH_S
 
 
 _FILES: Final = StrictConverter(spelled={"settle_s": "settle", "watch_s": "watch"}, units=True)
@@ -59,6 +59,9 @@ def read_requests(path: Path, namespace: str = "default") -> Requests:
 def _parse(value: object, namespace: str) -> Requests:
     if not isinstance(value, dict):
         raise Malformed("", f"expected an object with `write` and `read`, got {shown(value)}")
+    given = value.get("write")
+    if isinstance(given, dict) and type(given.get("status")) is int:
+        value = {**value, "write": {**given, "status": [given["status"]]}}
     file = _FILES.read(_File, value)
     write, read = _request("write", file.write, namespace), _request("read", file.read, namespace)
     if not write.has_value:
@@ -79,7 +82,7 @@ def _parse(value: object, namespace: str) -> Requests:
 
 
 def _request(name: str, entry: _Write | _Read, namespace: str) -> Request:
-    url = _URL.fullmatch(entry.url)
+    url = _URL.fullmatch(_unbraced(entry.url))
     if url is None or not 0 < int(url["port"] or 80) < 1 << 16:
         form = "http://SERVICE[.NAMESPACE][:PORT][/PATH], with other characters percent-encoded"
         raise Malformed(f"{name}.url", f"expected {form}, got {shown(entry.url)}")
@@ -102,5 +105,9 @@ def _request(name: str, entry: _Write | _Read, namespace: str) -> Request:
             raise Malformed(f"{name}.headers.{key}", problem)
         if key.lower() in _FRAMING:
             raise Malformed(f"{name}.headers.{key}", "remove this header: it is set for you")
-        headers[key.lower()] = text.strip()
-    return Request(target, entry.method.upper(), headers, body)
+        headers[key.lower()] = _unbraced(text.strip())
+    return Request(target, entry.method.upper(), headers, _unbraced(body))
+
+
+def _unbraced(text: str) -> str:
+    return text.replace("${VALUE}", VALUE)

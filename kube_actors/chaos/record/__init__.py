@@ -11,6 +11,7 @@ from kube_actors.chaos.record.events import (
     Hit,
     Holdup,
     Injection,
+    LogGap,
     Misplaced,
     NoDisks,
     NoFirstResponse,
@@ -48,6 +49,7 @@ from kube_actors.chaos.record.traffic import (
 )
 
 __all__ = [
+    "LogGap",
     "NODE_DOWN",
     "NOT_LISTENING",
     "NO_ENDPOINT",

@@ -1,8 +1,9 @@
 """The typed events of a run. Times are seconds since the workloads were first ready."""
 
+from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from attrs import frozen
+from attrs import Factory, frozen
 
 from kube_actors.chaos.plan import PodState, Probe
 from kube_actors.checkers import Write
@@ -86,6 +87,15 @@ class Exit:
         return f"{self.pod.rpartition('/')[2]}/{self.container}"
 
 
+class LogGap(NamedTuple):
+    """The lines that a container's log had beyond the size that is kept."""
+
+    container: str
+    begin_s: float
+    end_s: float
+    lines: int
+
+
 class CpuWait(NamedTuple):
     """The longest that one thread of a real pod waited for a processor in a period."""
 
@@ -98,16 +108,18 @@ class CpuWait(NamedTuple):
 
 
 class Rejection(NamedTuple):
-    """Why a write or a read failed, and the beginning of its response."""
+    """Why a write or a read failed, and the beginning of its response or exception."""
 
     reason: str
     excerpt: str = ""
+    traceback: str = ""
 
 
 class Read(NamedTuple):
     """A read from one replica: a pod, or "" if a real proxy chose it or there was none.
 
     ``counts`` says how often the response had each value. It is None after a ``rejection``.
+    ``asked`` has the values that it looked for, unless it read all.
     """
 
     replica: str
@@ -115,6 +127,7 @@ class Read(NamedTuple):
     ended_s: float
     counts: frozenset[tuple[str, int]] | None
     rejection: Rejection | None = None
+    asked: tuple[str, ...] | None = None
 
 
 @frozen
@@ -124,11 +137,19 @@ class WriteHistory:
     Attributes:
         before: The last round before the faults.
         rounds: The rounds after the recovery, which began when no write was on its way.
+        during: The single reads between them.
+        acknowledged_s: When each value was acknowledged.
+        earlier: How many of the ``writes`` are those of earlier runs on the same application.
+        subject: The Service or workload that got the writes.
     """
 
     writes: tuple[Write, ...]
     before: tuple[Read, ...]
     rounds: tuple[tuple[Read, ...], ...]
+    during: tuple[Read, ...] = ()
+    acknowledged_s: Mapping[str, float] = Factory(dict)
+    earlier: int = 0
+    subject: str = ""
 
 
 # -- what ends a run early
@@ -169,9 +190,9 @@ class CheckFails:
 
 @frozen
 class NoFirstResponse:
-    """Before any fault, no write was acknowledged, or no read succeeded."""
+    """Before any fault, the client's set-up, every write or every read failed."""
 
-    request: Literal["write", "read"]
+    request: Literal["set-up", "write", "read"]
     rejection: Rejection
 
 

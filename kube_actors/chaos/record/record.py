@@ -5,13 +5,14 @@ from collections.abc import Mapping, Sequence
 from attrs import Factory, frozen
 
 from kube_actors.api import Object
-from kube_actors.chaos.plan import Application, Objects, PodState
+from kube_actors.chaos.plan import Application, Group, Objects, PodState
 from kube_actors.chaos.record.events import (
     CpuWait,
     Exit,
     Hit,
     Holdup,
     Injection,
+    LogGap,
     Note,
     Silence,
     Stop,
@@ -35,7 +36,11 @@ class Record:
 
     Attributes:
         group: For a run of the sweep, the kind of its experiment; otherwise empty.
-        is_preparation: True if the faults only restart or move pods.
+        is_preparation: True if no system could serve through the faults, or they only move pods.
+        title: The experiment's name, if it has one.
+        series: If the application had faults in earlier runs: those and this run's, from its start.
+        groups: The pods that replicated among themselves before the faults.
+        addresses: The name of the pod or Service that had each IP address.
         epoch_s: The Unix time of time 0.
         stop: What ended the run early, if anything did.
         application: The application when it was first ready.
@@ -49,12 +54,13 @@ class Record:
         requests: The API's and each probe's requests, as (time, latency, succeeded).
         silences: The Services of which an endpoint did not answer before the faults.
         excluded: The Services that the user left out.
-        writes: The writes of ``Plan.requests``, if the run came as far as reading them.
+        writes: The writes of the plan's client, if the run came as far as reading them.
         properties: What the pods reported.
         history: The operations that the pods logged, as JSON lines.
         has_monitor: True if the store's protocol was checked.
         refusals: The connections of programs that scripted containers refused.
-        pod_logs: The last lines of each container, as (time, container, line).
+        pod_logs: What each container and client wrote, as (time, container, line).
+        log_gaps: What of that was left out.
         errors: The first errors that the cluster's components logged.
         stalls: The begin and end of each period in which the machine did not let the load run.
         real_nodes: The nodes whose pods are processes or containers.
@@ -68,6 +74,10 @@ class Record:
     schedule: Schedule = Factory(Schedule)
     group: str = ""
     is_preparation: bool = False
+    title: str = ""
+    series: Schedule | None = None
+    groups: tuple[Group, ...] = ()
+    addresses: Mapping[str, str] = Factory(dict)
     end_s: float = 0.0
     epoch_s: float = 0.0
     stop: Stop | None = None
@@ -96,6 +106,7 @@ class Record:
     has_monitor: bool = False
     refusals: tuple[Refusal, ...] = ()
     pod_logs: tuple[tuple[float, str, str], ...] = ()
+    log_gaps: tuple[LogGap, ...] = ()
     errors: tuple[str, ...] = ()
 
     stalls: tuple[tuple[float, float], ...] = ()

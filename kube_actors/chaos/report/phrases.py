@@ -1,11 +1,12 @@
 """Durations, crashes and the cluster's Events, as every part of a report writes them. Pure."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import Final
 
 from kube_actors.api import Object
 from kube_actors.chaos.record import Exit
+from kube_actors.checkers import ReadAudit
 from kube_actors.serialization import printable
 
 _LINES_MAX: Final = 100
@@ -44,3 +45,18 @@ def event_lines(events: Iterable[Object], epoch_s: float) -> list[tuple[float, s
             name = f"{about.get('kind', '').lower()}/{about.get('name', '')}"
             found.append((not is_warning, time_s, name, f"{text}: {event.get('message', '')}"))
     return sorted(line[1:] for line in sorted(found)[:_LINES_MAX])
+
+
+def describe_reads(audits: Sequence[ReadAudit]) -> str:
+    """Say how many values were stale, and how many were read and then gone; "" if none was."""
+    delays_s = [delay_s for audit in audits for delay_s in audit.stale_s.values()]
+    vanished, parts = [value for audit in audits for value in audit.vanished], []
+    if delays_s:
+        count = f"{len(delays_s):,} value{' was' if len(delays_s) == 1 else 's were'}"
+        parts.append(f"{count} stale, for up to {seconds(max(delays_s))}")
+    if vanished:
+        count = (
+            f"{len(vanished):,} unacknowledged value{' was' if len(vanished) == 1 else 's were'}"
+        )
+        parts.append(f"{count} read and then gone, such as {vanished[0]}")
+    return "; ".join(parts)

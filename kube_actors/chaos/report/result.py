@@ -6,9 +6,9 @@ from typing import NamedTuple
 from attrs import Factory, define
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import Application, PodState
-from kube_actors.chaos.record import Exit, Hit, Holdup, Traffic
-from kube_actors.checkers import WriteAudit
+from kube_actors.chaos.plan import Application, Group, PodState
+from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Traffic
+from kube_actors.checkers import ReadAudit, WriteAudit
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
@@ -53,18 +53,18 @@ class Result:
         traffic: The figures of each Service and probe, and of each workload without a Service.
         pods: Each workload's pods, as (time, states) at each change.
         signals: What the cluster's Events and conditions said about the workloads.
-        is_preparation: True if the faults only restarted or moved pods. Such a run is judged by its
-            recovery, and has no ``traffic``.
+        is_preparation: True if no system could serve through the faults, or they only moved pods.
+            Such a run is judged by its data and its recovery, and has no ``traffic``.
         holdups: The longest that each workload held up a drain.
         unfinished: The workloads whose rollout did not finish.
-        pod_logs: The last lines of each container, as (time, container, line).
+        pod_logs: What each container and client wrote, as (time, container, line).
         event_lines: The cluster's Events, as (time, object, text).
         properties: What the pods reported.
         hazards: The warning rows of the verdict.
         scripted: The images that did not run.
         warnings: What the run could not reach, measure or decide.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
-        writes: What became of the writes of ``Plan.requests``, if they were checked.
+        writes: What became of the writes of the plan's client, if they were checked.
         repeats: How often the run was repeated because it failed.
         recurrences: How many of those repeats violated the same invariant.
         unmeasured: Why each Service that has no ``traffic`` could not be measured.
@@ -73,6 +73,12 @@ class Result:
         further_violations: Those that the run had besides ``violation``.
         exempted: The failures that it saw, and that are no violation.
         crashes: The containers that ended by themselves.
+        title: The name of its experiment, if its faults do not read well.
+        series: If its application had faults in earlier runs: those and its own, from the start.
+        groups: The pods that replicated among themselves before the faults, the primary first.
+        addresses: The name of the pod or Service that had each IP address.
+        log_gaps: The lines that are not in ``pod_logs``.
+        reads: What the reads during the faults showed, if one succeeded.
     """
 
     seed: int
@@ -109,6 +115,12 @@ class Result:
     further_violations: list[Violation] = Factory(list)
     exempted: list[Exempted] = Factory(list)
     crashes: list[Exit] = Factory(list)
+    title: str = ""
+    series: Schedule | None = None
+    groups: tuple[Group, ...] = ()
+    addresses: dict[str, str] = Factory(dict)
+    log_gaps: tuple[LogGap, ...] = ()
+    reads: ReadAudit | None = None
 
     @property
     def violations(self) -> list[Violation]:
@@ -126,6 +138,8 @@ class Result:
         """The seed, or the fault of a run of the sweep."""
         if not self.group:
             return f"seed {self.seed}"
+        if self.title:
+            return self.title
         counts = Counter(str(entry.fault) for entry in self.schedule.entries)
         return ", ".join(f + f" ×{n}" * (n > 1) for f, n in counts.items()) or "no fault"
 

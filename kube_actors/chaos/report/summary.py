@@ -7,7 +7,7 @@ from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.causes import find_dependencies
-from kube_actors.chaos.report.phrases import describe_crash, last_lines, seconds
+from kube_actors.chaos.report.phrases import describe_crash, describe_reads, last_lines, seconds
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, twins
 from kube_actors.checkers import WriteAudit
@@ -51,6 +51,8 @@ def headline(
     names = [row.weakness.subject for row in rows]
     down = [row for row in rows if row.weakness.outage_s]
     parts = list(_wrong_data(results))
+    if gone := sum(len(result.reads.vanished) for result in results if result.reads):
+        parts.append(f"{gone:,} value{' was' if gone == 1 else 's were'} read and then gone")
     if down:
         worst = max(down, key=lambda row: int(row.weakness.outage_s))
         subject, under = worst.weakness.subject, worst.weakness.under
@@ -152,8 +154,11 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     lines += _crash_lines(results)
     if audits := [result.writes for result in results if result.writes]:
         lines.append(summarize_writes(audits))
+    if text := describe_reads([result.reads for result in results if result.reads]):
+        lines.append(f"reads during the faults: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
-    limited = any(name.startswith("max-") for run in results for name in run.evidence.checked)
+    checked = {name for run in results for name in run.evidence.checked}
+    limited = checked & {"max-outage", "max-errors", "max-drain"}
     if not limited and any(row.weakness.under for row in rows):
         lines.append(
             "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."

@@ -47,6 +47,8 @@ def require_checked(limits: Limits, results: Sequence[Result]) -> None:
     subjects = {name.partition("/")[0] for result in results for name in result.traffic}
     if limits.drain_s is not None and not any(result.holdups for result in results):
         raise ValueError("--max-drain checked nothing: no run had a drain")
+    if limits.stale_s is not None and not any(result.reads for result in results):
+        raise ValueError("--max-stale checked nothing: no read succeeded during a fault")
     if limits.outage_s is not None and not subjects:
         raise ValueError("--max-outage checked nothing: the manifests have no running pod")
     if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:

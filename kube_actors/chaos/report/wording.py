@@ -12,11 +12,12 @@ from kube_actors.chaos.judge import (
     ManyErrors,
     RunFinding,
     RunVerdict,
+    StaleReads,
     Stall,
     Starvation,
-    Trouble,
     UnfinishedReads,
     Unstartable,
+    UnusableClient,
     WrongHistory,
     WrongWrites,
 )
@@ -53,7 +54,13 @@ from kube_actors.chaos.report.causes import (
     read_signals,
     why_not_ready,
 )
-from kube_actors.chaos.report.phrases import describe_crash, event_lines, last_lines, seconds
+from kube_actors.chaos.report.phrases import (
+    describe_crash,
+    describe_reads,
+    event_lines,
+    last_lines,
+    seconds,
+)
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.unused_input import ignored_annotations
 from kube_actors.checkers import Write, linearizability
@@ -81,7 +88,7 @@ _NO_DISKS: Final = {
 def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
     """Return what the terminal, the page, JUnit and JSON say of one run."""
     violations = [_violation(finding, record, verdict) for finding in verdict.findings]
-    set_up_error = describe_trouble(verdict.trouble) if verdict.trouble else ""
+    set_up_error = _trouble(record, verdict)
     if set_up_error and not violations:
         violations.append(Violation("set-up", set_up_error, record.end_s))
     evidence = deepcopy(record.totals)
@@ -128,6 +135,12 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         further_violations=violations[1:],
         exempted=list(verdict.exempted),
         crashes=list(verdict.crashes),
+        title=record.title,
+        series=record.series,
+        groups=record.groups,
+        addresses=dict(record.addresses),
+        log_gaps=record.log_gaps,
+        reads=verdict.reads,
     )
 
 
@@ -155,6 +168,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             return linearizability.explain(judgement, model) if judgement else _UNDECIDED
         case WrongWrites():
             return _wrong_writes(detail)
+        case StaleReads(audit, limit_s):
+            return f"{describe_reads([audit])}; --max-stale allows {limit_s:g} s"
         case UnfinishedReads(waited_s, failed):
             text = f"the read was still changing after {waited_s:g} s; raise --recover"
             if failed and failed.rejection:
@@ -183,7 +198,7 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
 def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
     match problem := stop.problem:
         case NoFirstResponse(request, rejection):
-            what = "no write was acknowledged" if request == "write" else "no read succeeded"
+            what = "no write was acknowledged" if request == "write" else f"no {request} succeeded"
             text = f"{what} in {stop.waited_s:g} s before any fault; {request}s {_why(rejection)}"
             return _joined(text, _last_logged(stop.object, record))
         case NotReady(ready, desired, pod):
@@ -222,6 +237,11 @@ def _wrong_writes(found: WrongWrites) -> str:
 
     fates = ((audit.lost, "lost"), (audit.duplicated, "applied twice or more"))
     text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
+    if found.page_size:
+        page = f"the read has exactly {found.page_size:,} values, as a full page would"
+        return f"{text}. This may be no loss: {page}. Read all pages, as --client can"
+    if found.were_read:
+        text += f"; {found.were_read:,} of the lost had been read"
     if found.right:
         wrong, right = (", ".join(map(_pod_name, side)) for side in (found.wrong, found.right))
         return f"{text}. The replicas differ: the last read was wrong on {wrong}, right on {right}"
@@ -244,7 +264,7 @@ def _last_logged(service: str, record: Record) -> str:
 
 
 def _why(rejection: Rejection) -> str:
-    return ": ".join(filter(None, rejection))
+    return ": ".join(filter(None, (rejection.reason, rejection.excerpt)))
 
 
 def _silence(silence: Silence) -> str:
@@ -253,7 +273,7 @@ def _silence(silence: Silence) -> str:
 
 
 def _pod_name(pod: str) -> str:
-    return pod.rpartition("/")[2]
+    return pod.rpartition("/")[2] or "the ordinary read"
 
 
 def _joined(*parts: str) -> str:
@@ -263,9 +283,15 @@ def _joined(*parts: str) -> str:
 # -- the machine, and warnings
 
 
-def describe_trouble(trouble: Trouble) -> str:
-    """Say what the machine did to a run, and what to do about it."""
-    match trouble:
+def _trouble(record: Record, verdict: RunVerdict) -> str:
+    """Say what the machine or the client did to a run, and what to do about it."""
+    match trouble := verdict.trouble:
+        case None:
+            return ""
+        case UnusableClient(stop):
+            assert isinstance(stop.problem, NoFirstResponse)
+            text = f"the client does not work: {_stop(stop, record, verdict)}"
+            return "\n".join(filter(None, (text, stop.problem.rejection.traceback)))
         case Stall(begin_s, end_s):
             return f"{_stall(begin_s, end_s)}: {_LESS_BUSY}"
         case Starvation():

@@ -4,6 +4,8 @@ It waits for as long as the plan allows, and ends at the first problem that it c
 It neither judges nor words a result.
 """
 
+from kube_actors.chaos.run.clients import BrokenClient
 from kube_actors.chaos.run.runner import ChaosRun
+from kube_actors.chaos.run.series import SeriesRun
 
-__all__ = ["ChaosRun"]
+__all__ = ["BrokenClient", "SeriesRun", "ChaosRun"]

@@ -1,12 +1,10 @@
 """Follows every container: its log, its exit, and how long it waits for a processor."""
 
 import math
-from collections import deque
 from collections.abc import Iterator, Mapping
 from contextlib import aclosing, suppress
 from datetime import datetime
 from itertools import count
-from operator import itemgetter
 from typing import Final
 
 import anyio
@@ -16,6 +14,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.chaos.plan import Objects, name_of, pods_by_workload, state_of
 from kube_actors.chaos.record import CpuWait, Exit
+from kube_actors.chaos.run.logs import Logs
 from kube_actors.cluster.faults import Machine
 from kube_actors.node.runtimes import (
     ContainerRuntime,
@@ -24,9 +23,6 @@ from kube_actors.node.runtimes import (
     RuntimeRefused,
 )
 
-_LINES_MAX: Final = 100
-_CHARACTERS_MAX: Final = 500
-_EXIT_LINES: Final = 3
 _SAMPLE_S: Final = 5.0
 
 
@@ -34,11 +30,16 @@ class Containers:
     """The containers of one run. Their logs are read at the node, where no fault hides them.
 
     Each result takes ``origin_s``, the event loop's time at the run's time 0.
+
+    Attributes:
+        addresses: The pod that last had each IP address.
     """
 
-    def __init__(self, machines: Mapping[str, Machine], tasks: TaskGroup) -> None:
-        self._machines, self._tasks = machines, tasks
-        self._logs: dict[str, deque[tuple[float, str, str]]] = {}
+    def __init__(self, machines: Mapping[str, Machine], tasks: TaskGroup, logs: Logs) -> None:
+        self._machines, self._tasks, self._logs = machines, tasks, logs
+        self.addresses: dict[str, str] = {}
+        self._followed: set[str] = set()
+        self._reported: set[tuple[str, str, str]] = set()
         self._running: dict[str, ContainerRuntime] = {}
         self._created_s: dict[str, float] = {}
         self._exits: dict[tuple[str, str, str], Exit] = {}
@@ -50,12 +51,14 @@ class Containers:
             uid = pod["metadata"]["uid"]
             self._created_s.setdefault(uid, anyio.current_time())
             self._note_exits(pod, objects)
+            if (address := pod["status"].get("podIP")) and not pod["spec"].get("hostNetwork"):
+                self.addresses[address] = name_of(pod)
             machine = self._machines.get(f"node/{pod['spec'].get('nodeName')}")
             if machine is None or machine.runtime is None:
                 continue
             for status in machine.runtime.containers(uid):
-                if status.started_at and status.id not in self._logs:
-                    self._logs[status.id] = deque(maxlen=_LINES_MAX)
+                if status.started_at and status.id not in self._followed:
+                    self._followed.add(status.id)
                     name = f"{pod['metadata']['name']}/{status.name}"
                     self._tasks.start_soon(self._read, machine.runtime, status.id, name)
 
@@ -63,7 +66,7 @@ class Containers:
         metadata, spec = pod["metadata"], pod["spec"]
         for name, ended in _terminations(pod):
             key = metadata["uid"], name, ended.get("containerID", "")
-            if key in self._exits:
+            if key in self._exits or key in self._reported:
                 continue
             finished = ended.get("finishedAt")
             init = (each for each in spec.get("initContainers", ()) if each["name"] == name)
@@ -82,12 +85,10 @@ class Containers:
             )
 
     async def _read(self, runtime: ContainerRuntime, container_id: str, name: str) -> None:
-        log, self._running[container_id] = self._logs[container_id], runtime
+        self._running[container_id] = runtime
         with suppress(OSError, RuntimeRefused):
             async with aclosing(runtime.read_log(container_id, LogQuery(follow=True))) as chunks:
-                async for chunk in chunks:
-                    lines, now_s = chunk.decode(errors="replace").splitlines(), anyio.current_time()
-                    log.extend((now_s, name, line[:_CHARACTERS_MAX]) for line in lines)
+                await self._logs.follow(container_id, name, chunks)
         del self._running[container_id]
 
     async def watch_cpu(self) -> None:
@@ -109,23 +110,22 @@ class Containers:
             if isinstance(runtime, HostProcesses) and (pid := runtime.pid(container_id)):
                 yield pid
 
-    def lines(self, origin_s: float) -> tuple[tuple[float, str, str], ...]:
-        """Return (time, container, line) in order."""
-        lines = sorted((line for log in self._logs.values() for line in log), key=itemgetter(0))
-        return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
+    def clear(self) -> None:
+        """Forget the exits and waits of a run that has ended."""
+        self._reported.update(self._exits)
+        self._exits, self._waits = {}, []
 
     def exits(self, origin_s: float, epoch_s: float) -> tuple[Exit, ...]:
         """Return the exits in order. ``epoch_s`` is the Unix time of the run's time 0."""
         found = []
         for (_, _, container_id), ended in self._exits.items():
-            lines = [text for _, _, text in self._logs.get(container_id, ()) if text.strip()]
             found.append(
                 evolve(
                     ended,
                     created_s=ended.created_s - origin_s,
                     ended_s=ended.ended_s - epoch_s,
                     seen_s=ended.seen_s - origin_s,
-                    lines=tuple(lines[-_EXIT_LINES:]),
+                    lines=self._logs.last_lines(container_id),
                 )
             )
         return tuple(found)

@@ -102,6 +102,15 @@ class Load:
         self._routes[probe].write = write
         self._targets[f"service/{probe} (writes)"] = self._routes[probe]
 
+    def add_client(
+        self, name: str, app: Application, objects: Objects, write: Callable[[], Awaitable[str]]
+    ) -> None:
+        """Before ``aim``, make ``write`` a further load of a Service or a workload."""
+        self.pods_changed(objects)
+        target = self._target(name, None, app, objects) if name in app.specs else _Target((name,))
+        target.write = write
+        self._targets[f"{name}:writes"] = target
+
     def replicas(self, probe: Probe) -> list[Backend]:
         """Return an endpoint of each ready pod of a routed Service; none if a proxy chooses."""
         target = self._routes[probe]
@@ -175,7 +184,7 @@ class Load:
     ) -> None:
         """Choose the targets. Some endpoints of the ``partial`` Services never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
-        loaded = {*dict(probed), *(target.service for target in self._targets.values())}
+        loaded = {*dict(probed), *(each.service for each in self._targets.values() if each.probe)}
         plain = [(name, None) for name in app.services if name not in {*loaded, *left_out}]
         self.pods_changed(objects)
         for name, probe in (*probed, *plain):
@@ -188,6 +197,11 @@ class Load:
             if is_server and name not in served and name not in left_out:
                 self._targets[name] = _Target((name,))
         self.pods_changed(objects)
+
+    @property
+    def has_targets(self) -> bool:
+        """True once it has been given something to send to."""
+        return bool(self._targets)
 
     def _remember(self, objects: Objects) -> None:
         self._pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
@@ -263,6 +277,20 @@ class Load:
         """Begin no further request."""
         self._is_stopped = True
 
+    def reset(self) -> None:
+        """Forget the requests so far, before another ``run``."""
+        self._sent, self._is_stopped, self.stalls = 0, False, []
+        for target in self._targets.values():
+            target.failed, target.requests, target.failed_s = {}, [], -math.inf
+
+    def has_outage(self) -> bool:
+        """Check whether the latest requests to all endpoints of some target have failed."""
+        begun = self._sent - math.ceil(REQUEST_S * self._rate) - 1
+        return any(
+            all(begun - age in target.failed for age in range(max(len(target.backends), 1)))
+            for target in self._targets.values()
+        )
+
     def _steady_outcomes(self) -> list[tuple[_Target, list[str]]] | None:
         """Return the failure, or "", of each endpoint; None if chance or a program decides it."""
         targets, dialer = self._targets.values(), self._dialer
@@ -336,7 +364,7 @@ class Load:
             tried = range(number - outcome.endpoints + 1, number)
             if not target.is_partial or all(earlier in target.failed for earlier in tried):
                 target.failed_s = anyio.current_time()
-        if target.probe:
+        if target.probe or target.write:
             target.requests.append((number / self._rate, latency_s, outcome.reason in ("", WAITED)))
 
     def _is_failing(self, target: _Target) -> bool:
@@ -373,7 +401,7 @@ class Load:
         return {
             name.removeprefix("service/"): sorted(target.requests)
             for name, target in self._targets.items()
-            if target.probe
+            if target.probe or target.write
         }
 
 

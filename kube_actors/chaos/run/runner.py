@@ -1,6 +1,7 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
 import logging
+import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -11,21 +12,26 @@ import anyio
 from anyio.abc import TaskStatus
 from attrs import evolve
 
-from kube_actors.api import StatusError, containers_of
+from kube_actors.api import Object, StatusError, containers_of
 from kube_actors.campaign import Check, check_failure, find_unknown_name
 from kube_actors.campaign.runner import ClusterRun, CoalescingLoop, settle
 from kube_actors.chaos.plan import (
     READY,
     Application,
+    ClientFile,
     Experiment,
     Objects,
     Plan,
-    Requests,
+    WriteCheck,
     combination,
+    find_groups,
+    has_members,
+    name_of,
     pods_by_workload,
     replica_counts,
     rolling_workloads,
     state_of,
+    with_members,
 )
 from kube_actors.chaos.record import (
     CheckFails,
@@ -43,9 +49,17 @@ from kube_actors.chaos.record import (
     Withheld,
 )
 from kube_actors.chaos.run.checks import changed_object, offender
+from kube_actors.chaos.run.clients import (
+    HttpClient,
+    ReadsLeft,
+    StoreClient,
+    Writer,
+    open_file_client,
+)
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer
 from kube_actors.chaos.run.load import Load, require_port
+from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import (
     pod_faults,
@@ -56,8 +70,8 @@ from kube_actors.chaos.run.real_pods import (
 )
 from kube_actors.chaos.run.storage import simulate_provisioners
 from kube_actors.chaos.run.subjects import await_answers, choose_subjects
+from kube_actors.chaos.run.survey import Survey
 from kube_actors.chaos.run.timelines import Timelines
-from kube_actors.chaos.run.writer import ReadsLeft, Writer
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.cluster.faults import FaultHandle
@@ -97,7 +111,7 @@ async def _apply(plan: Plan, client: Client) -> None:
 class ChaosRun(ClusterRun[Record]):
     """The run of a plan, which only records. A fork from its checkpoint takes an ``experiment``.
 
-    ``reads_left_s`` says when the final reads of ``plan.requests`` may end.
+    ``reads_left_s`` says when the final reads of the plan's client may end.
     """
 
     def __init__(
@@ -105,10 +119,12 @@ class ChaosRun(ClusterRun[Record]):
     ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._plan, self._reads_left_s, self._experiment = plan, reads_left_s, experiment
-        self._record = Record(seed, group=experiment.group if experiment else "")
+        self._record = Record(seed)
+        self._name_run()
         self._phase: Phase = "start"
         self._notes: list[Note] = []
-        self._timelines = Timelines()
+        self._timelines, self._logs = Timelines(), Logs()
+        self._run_scopes: list[anyio.CancelScope] = []
         self._before: Objects = {}
         self._writer: Writer | None = None
         self._placement: Placement | None = None
@@ -119,6 +135,10 @@ class ChaosRun(ClusterRun[Record]):
 
     def _add(self, **observations: Any) -> None:
         self._record = evolve(self._record, **observations)
+
+    def _name_run(self) -> None:
+        if experiment := self._experiment:
+            self._add(group=experiment.group, title=experiment.title)
 
     def make_cluster(self) -> Cluster:
         """Return the plan's cluster."""
@@ -158,7 +178,8 @@ class ChaosRun(ClusterRun[Record]):
         self._mirror, self._dialer = cluster.mirror(), Dialer(cluster)
         lag_s = cluster.config.timings.endpoint_lag_s
         self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))
-        self._containers = Containers(cluster.faults.machines, self.tasks)
+        self._containers = Containers(cluster.faults.machines, self.tasks, self._logs)
+        self._survey = Survey(cluster, self._mirror.objects)
         cluster.faults.listeners.append(self._load.wake)
         if cluster.monitor:
             cluster.monitor.subscribe(lambda found: self._stop_for(found, found.object))
@@ -168,6 +189,7 @@ class ChaosRun(ClusterRun[Record]):
             self.tasks.start_soon(self._containers.watch_cpu)
         if nodes and plan.skip_idle:
             no_disks = await use_disks(cluster.client, nodes, manifests)
+        await self._survey.start()
         await _apply(plan, cluster.client)
         if not nodes:
             has_programs = bool(plan.cluster.get("images"))
@@ -184,8 +206,14 @@ class ChaosRun(ClusterRun[Record]):
             self._notes += spared_volumes(app, objects, no_disks)
         if nodes and plan.skip_idle:
             await self.tasks.start(write_back, cluster)
-        if plan.requests:
-            await self._begin_writes(plan.requests)
+        await self._survey.finish_start()
+        if plan.write_check:
+            await self._begin_writes(plan.write_check)
+        await self._prepare_faults()
+        if self._writer and plan.client:
+            self._load.add_client(
+                self._writer.subject, app, self._mirror.objects(), self._writer.write
+            )
         self._load.aim(app, plan.probes, self._mirror.objects(), left_out=left_out, partial=uneven)
         self._add(scripted=self._scripted())
 
@@ -228,18 +256,41 @@ class ChaosRun(ClusterRun[Record]):
         uneven = {name for name, silence in silences.items() if silence.answering}
         return subjects.left_out | (silences.keys() - uneven), uneven
 
-    async def _begin_writes(self, requests: Requests) -> None:
-        target, objects = requests.write.target, self._mirror.objects()
-        for probe in dict.fromkeys((target, requests.read.target)):
-            self._load.route(probe, self._record.application, objects)
-        # A UID follows the seed on virtual time, and is new in each real run.
-        service = await self.cluster.client.get("services", target.service, target.namespace)
-        tag = service["metadata"]["uid"][:6]
-        self._writer = Writer(requests, self._load, tag, lambda: self.now_s)
-        self._load.add_writes(target, self._writer.write)
-        if problem := await self._writer.begin(self._plan.first_write_timeout_s):
-            self._stop_for(problem, target.service_name, self._plan.first_write_timeout_s)
+    async def _begin_writes(self, check: WriteCheck) -> None:
+        plan, objects, app = self._plan, self._mirror.objects, self._record.application
+        client: StoreClient
+        if isinstance(check, ClientFile):
+            if not app.workloads:
+                raise ValueError("--client has nothing to talk to: the manifests have no pod")
+            client = await self.tasks.start(
+                open_file_client, check, self.cluster, plan.namespace, objects, self._logs
+            )
+            subject, tag = self._survey.written_to(app), secrets.token_hex(3)
+        else:
+            target, client = check.write.target, HttpClient(check, self._load)
+            for probe in dict.fromkeys((target, check.read.target)):
+                self._load.route(probe, app, objects())
+            # A UID follows the seed on virtual time, and is new in each real run.
+            service = await self.cluster.client.get("services", target.service, target.namespace)
+            subject, tag = target.service_name, service["metadata"]["uid"][:6]
+        writer = self._writer = Writer(check, client, tag, lambda: self.now_s)
+        writer.subject = subject
+        if plan.requests and not plan.client:
+            self._load.add_writes(plan.requests.write.target, writer.write)
+        if problem := await writer.begin(plan.first_write_timeout_s):
+            self._stop_for(problem, subject, plan.first_write_timeout_s)
             await anyio.sleep_forever()
+
+    async def _prepare_faults(self) -> None:
+        """Find the groups of pods and their primaries. The run's clock starts again after this."""
+        writer, survey = self._writer, self._survey
+        await survey.measure(writer and writer.burst)
+        app = self._record.application
+        self._add(groups=find_groups(app, survey.ever, survey.lately))
+        if writer:
+            if self._plan.client and not self._load.has_targets:
+                writer.subject = survey.written_to(app)
+            writer.restart_clock()
 
     async def disturb(self) -> None:
         """Inject the faults while the load runs, and heal them."""
@@ -248,24 +299,41 @@ class ChaosRun(ClusterRun[Record]):
         self._add(schedule=schedule)
         self._mirror.on_change = self._changed
         self._changed({"pods"})
-        self.tasks.start_soon(self._load.run, self.tasks)
-        self.tasks.start_soon(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
+        self._logs.mark()
+        self._start_for_run(partial(self._load.run, self.tasks))
+        self._start_for_run(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
+        if self._writer:
+            self._start_for_run(self._writer.watch)
         if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
-            self.tasks.start_soon(self._timelines.watch_drains, self)
+            self._start_for_run(partial(self._timelines.watch_drains, self))
         endless = any(
             entry.for_s is None and entry.fault.spec.lasting for entry in schedule.entries
         )
         await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _TAIL_S))
 
+    def _start_for_run(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Start a task that ends with this run, although the cluster may go on to another."""
+
+        async def run(scope: anyio.CancelScope) -> None:
+            with scope:
+                await work()
+
+        self._run_scopes.append(anyio.CancelScope())
+        self.tasks.start_soon(run, self._run_scopes[-1])
+
     def _choose_schedule(self) -> Schedule:
         if experiment := self.checkpoint() or self._experiment:
-            self._add(group=experiment.group, is_preparation=experiment.is_preparation)
+            self._experiment = experiment
+            self._name_run()
+            self._add(is_preparation=experiment.is_preparation)
             return experiment.schedule
         if self._plan.schedule is not None:
             return self._plan.schedule
         record, masters = self._record, self.cluster.config.masters
         app, inside = record.application, record.real_pod_faults
-        return combination(self._plan, self.seed, app, masters, record.scripted, inside)
+        return combination(
+            self._plan, self.seed, app, masters, record.scripted, inside, record.groups
+        )
 
     async def recover(self) -> None:
         """Wait for the rollouts that the faults began and until all is well, then read back."""
@@ -286,7 +354,11 @@ class ChaosRun(ClusterRun[Record]):
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry, and record it if the injector rejects it."""
         try:
-            return super().inject(entry)
+            fault = entry.fault
+            if has_members(fault):
+                app = Application.of(self._mirror.objects())
+                fault = with_members(fault, app, self._survey.lately)
+            return super().inject(evolve(entry, fault=fault))
         except (UnknownTarget, UnsupportedFault) as error:
             withheld = Withheld(entry, isinstance(error, UnsupportedFault), str(error))
             self._add(withheld=(*self._record.withheld, withheld))
@@ -298,7 +370,10 @@ class ChaosRun(ClusterRun[Record]):
         end_s = self.now_s
         origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
         images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
-        events = list(self._mirror.resources.get(("", "events"), {}).values())
+        events = self._events()
+        services = {
+            each["spec"].get("clusterIP"): name_of(each) for each in objects.get("services", ())
+        }
         notices = map(Notice, skipping_status().notes if self._plan.skip_idle else ())
         return evolve(
             self._record,
@@ -318,7 +393,10 @@ class ChaosRun(ClusterRun[Record]):
             history=cluster.properties.history(),
             has_monitor=bool(cluster.monitor),
             refusals=tuple(cluster.scripted_refusals()),
-            pod_logs=self._containers.lines(origin_s),
+            pod_logs=self._logs.lines(origin_s),
+            log_gaps=tuple(self._logs.gaps(origin_s)),
+            addresses={ip: name for ip, name in services.items() if ip not in (None, "", "None")}
+            | self._containers.addresses,
             errors=tuple(self.errors),
             stalls=tuple(self._load.stalls),
             cpu_waits=self._containers.cpu_waits(origin_s),
@@ -328,6 +406,9 @@ class ChaosRun(ClusterRun[Record]):
             has_skipped=self._plan.skip_idle and self._plan.jumps and is_skipping(),
             notes=(*self._notes, *notices),
         )
+
+    def _events(self) -> list[Object]:
+        return list(self._mirror.resources.get(("", "events"), {}).values())
 
     def _injections(self, end_s: float) -> list[Injection]:
         found = []
@@ -352,7 +433,7 @@ class ChaosRun(ClusterRun[Record]):
         if "endpointslices" in plurals:
             self._load.endpoints_changed(objects)
         # No manifest can keep a pod ready through a restart of all.
-        always = () if self._record.is_preparation else self._plan.always
+        always = () if self._record.is_preparation or self._phase == "start" else self._plan.always
         if text := check_failure(always, objects):
             self._stop_for(CheckFails(text), changed_object(self._before, objects))
         self._before = objects

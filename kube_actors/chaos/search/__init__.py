@@ -3,10 +3,11 @@
 It makes the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
 """
 
-from kube_actors.chaos.search.seeds import Interrupted, conclude, run_once, run_seed
+from kube_actors.chaos.search.seeds import Interrupted, conclude, confirm, run_once, run_seed
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep, try_remedies
 
 __all__ = [
+    "confirm",
     "Interrupted",
     "conclude",
     "run_once",

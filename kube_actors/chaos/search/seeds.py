@@ -1,6 +1,6 @@
 """The runs of one seed: the first, and those that repeat or minimize its failure."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import Final
@@ -86,8 +86,30 @@ def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
     with _keeping(result):
-        violations = [run().violation for _ in range(repeats)]
-    same = [
-        found for found in violations if found and found.invariant == result.violation.invariant
-    ]
-    return evolve(result, repeats=repeats, recurrences=len(same))
+        found = [{each.invariant for each in run().violations} for _ in range(repeats)]
+    recurrences = sum(result.violation.invariant in invariants for invariants in found)
+    return evolve(result, repeats=repeats, recurrences=recurrences)
+
+
+def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:
+    """Repeat failed runs, each alone on a new application, and yield them with their recurrences.
+
+    By default, that is the first run with each kind of violation, once. With ``plan.repeats``, it
+    is every failed run, that often.
+    """
+    kinds: set[tuple[str, str]] = set()
+    once = evolve(plan, repeats=1) if plan.repeats is None else plan
+    for result in results:
+        if (found := result.violation) is None or not once.repeats:
+            continue
+        if plan.repeats is None and (found.invariant, found.object) in kinds:
+            continue
+        kinds.add((found.invariant, found.object))
+        again = repeated(once, result, partial(_run_alone, plan, result))
+        result.repeats, result.recurrences = again.repeats, again.recurrences
+        yield result
+
+
+def _run_alone(plan: Plan, result: Result) -> Result:
+    experiment = Experiment(result.group, result.schedule, result.is_preparation, result.title)
+    return conclude(plan, new_run(plan, result.seed, experiment).execute(), may_miss=True)

@@ -1,6 +1,6 @@
 """The runs of a chaos test beyond its seeds: the sweep, and the trial of the remedies."""
 
-from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
 from typing import Final
@@ -8,12 +8,13 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.api import StatusError
-from kube_actors.campaign import Budget, Round, run_rounds
+from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos.plan import Experiment, Plan, sweep
 from kube_actors.chaos.report import Remedy, Result, Row, as_written, compared, patched, patches_of
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
+from kube_actors.chaos.search.series import serve_series
 from kube_actors.client import objects_of
 from kube_actors.faults import Schedule
 
@@ -42,10 +43,13 @@ def run_sweep(
     jobs: int = 1,
     groups: Collection[str] = (),
     budget: Budget | None = None,
+    planned: Callable[[int], object] = lambda count: None,
 ) -> Runs:
     """Yield a run without faults and, if it passes, one for each experiment of the sweep.
 
     ``groups`` limits the experiments. Where no pod runs a process, all are forked from one cluster.
+    On skipped time, each job's application takes one after the other, and the results come as they
+    are found. ``planned`` gets the number of runs, whenever more of them are known.
     """
     has_processes = plan.real_time or not all(
         map(callable, plan.cluster.get("images", {}).values())
@@ -69,20 +73,29 @@ def run_sweep(
         follows_moves = not plan.real_time and (not groups or MOVED in groups)
         first = [
             found
-            for found in sweep(plan, app, baseline.scripted, inside, seed)
+            for found in sweep(plan, app, baseline.scripted, inside, seed, baseline.groups)
             if not groups or found.group in groups or (follows_moves and moves_pods(found.group))
         ]
-        yield Round(first, jobs)
+        yield announced(first)
         if follows_moves:
-            yield Round(more_rollouts(plan, done), jobs)
-            yield Round(kills_after_moves(plan, done, groups), jobs)
+            yield announced(more_rollouts(plan, done))
+            yield announced(kills_after_moves(plan, done, groups))
+
+    def announced(experiments: list[Experiment]) -> Round[Experiment]:
+        planned(len(done) + len(experiments))
+        return Round(experiments, jobs)
 
     done: list[Result] = []
     forks = Forks(partial(new_run, plan, seed, _BASELINE), () if has_processes else (0,))
-    with forks, closing(run_rounds(run, rounds(), budget)) as results:
-        for _, result in results:
-            done.append(result)
-            yield result
+    with (
+        forks,
+        closing(StatefulPool(partial(serve_series, plan, seed), jobs)) as pool,
+        closing(run_rounds(pool if plan.skip_idle else run, rounds(), budget)) as results,
+    ):
+        for experiment, result in results:
+            again = partial(boot, experiment)
+            done.append(repeated(plan, result, again) if plan.skip_idle else result)
+            yield done[-1]
 
 
 def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]:

@@ -15,7 +15,12 @@ from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan, forget_network, stored_network
-from kube_actors.cluster.addresses.dns import apply_with_retry, dns_sockets, run_cluster_dns
+from kube_actors.cluster.addresses.dns import (
+    apply_with_retry,
+    dns_sockets,
+    pods_dns,
+    run_cluster_dns,
+)
 from kube_actors.cluster.addresses.host_access import (
     HOST_NAMES,
     HOST_NUMBER,
@@ -30,6 +35,7 @@ from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import ClusterNetwork, NodeNetwork
 from kube_actors.proxy import (
     on_loopback,
+    route_services,
     run_host_ports,
     run_load_balancer,
     run_simulated_load_balancer,
@@ -133,6 +139,22 @@ class PodNetwork:
             dns = self.plan.dns_address
             links = RealNetworkFaults(faults, self.fabric, self.nodes, _API_PORT, dns)
             root.start(Child("links", links.run))
+
+    @property
+    def name_servers(self) -> tuple[str, ...]:
+        """The addresses of cluster DNS for a ``resolv.conf``; none if no program can query it."""
+        return pods_dns(self.dns)
+
+    async def admit_clients(self, tasks: TaskGroup, client: Client) -> tuple[str, ...]:
+        """Route Services for programs outside every node, for as long as ``tasks`` run.
+
+        Returns the words before the command of such a program. Raises OSError.
+        """
+        if (fabric := self.fabric) is None:
+            return ()
+        router = NodeNetwork(fabric, fabric.address, self.plan.pod_cidr(0), "", fabric.number)
+        await tasks.start(route_services, client, router, self.plan.services)
+        return fabric.enter(fabric.number)
 
     @property
     def runs_dns(self) -> bool:

@@ -266,7 +266,9 @@ class Injector:
 
     def _matches(self, fault: Fault, selector: Selector) -> tuple[str, ...]:
         kind, _, rest = selector.pattern.partition("/")
-        if kind in WORKLOAD_KINDS and not self._is_supervised(selector.pattern):
+        if selector.members:
+            candidates = []
+        elif kind in WORKLOAD_KINDS and not self._is_supervised(selector.pattern):
             if "/" not in rest and rest != "*":
                 selector = parse_selectors(selector.text.replace("/", "/default/", 1))[0]
             workloads = self._workloads(kind)

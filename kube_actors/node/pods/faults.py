@@ -82,6 +82,11 @@ class PodFaults:
         if self._queue is not None:
             self._queue.enqueue_all()
 
+    def forget_restarts(self) -> None:
+        """Reset the backoff of restarts, which earlier faults have raised."""
+        if self._queue is not None:
+            self._queue.forget_restarts()
+
     def pause(self, paused: bool) -> None:
         """Pause or resume the kubelet's timers, pod syncs and probes."""
         self._paused = paused

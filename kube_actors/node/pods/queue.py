@@ -52,6 +52,12 @@ class PodQueue:
             self.look(uid)
         self.nudge()
 
+    def forget_restarts(self) -> None:
+        """Let each container's next restart be as prompt as its first."""
+        for entry in self._pods.values():
+            for key in [key for key in entry.backoffs or () if key.startswith("restart/")]:
+                del (entry.backoffs or {})[key]
+
     def pause(self, paused: bool) -> None:
         """Pause or resume all pod syncs and timers. On resuming, every pod is synced."""
         resumes, self.paused = self.paused and not paused, paused

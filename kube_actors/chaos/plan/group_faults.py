@@ -1,0 +1,86 @@
+"""The faults that break replicated systems, aimed at the members of a group by their rank. Pure.
+
+The targets and the shapes of partitions are Jepsen's. Whoever is not in the group, such as a
+client, still reaches both sides of a partition.
+"""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from kube_actors import faults
+from kube_actors.chaos.plan.groups import Group
+from kube_actors.faults import Fault
+
+POWER_CUT_S: Final = 5.0
+_FAILOVER_S: Final = 45.0
+"""Outlasts a timeout of 30 s and the election after it."""
+_BRIDGE_S: Final = 61.0
+_LONG_S: Final = 130.0
+"""Outlasts a timeout of two minutes."""
+
+
+class GroupFault(NamedTuple):
+    """A fault of a group. It ``is_servable`` if it leaves a majority that can talk.
+
+    ``stopped`` is the number of members that it stops.
+    """
+
+    title: str
+    fault: Fault
+    for_s: float | None
+    is_servable: bool = True
+    stopped: int = 0
+
+
+def group_faults(group: Group) -> list[GroupFault]:
+    """Return the partitions between a group's members, and crashes, power cuts and pauses."""
+    name = " and ".join(workload.rpartition("/")[2] for workload in group.workloads)
+    found = [*_partitions(group, name)]
+    size = len(group.members)
+    for role, first, last in _targets(size):
+        target, count = group.selector(first, last), last - first + 1
+        who, is_minority = f"{role} of {name}", 2 * count < size
+        nodes = f"node{'s' * (count > 1)} of {target}"
+        # Several nodes may well have further members.
+        kinds: list[tuple[str, Fault, float | None, bool]] = [
+            ("crash", faults.ContainerExit(target, 137), None, is_minority),
+            ("power cut", faults.Kill(nodes), POWER_CUT_S, is_minority and count == 1),
+            ("pause", faults.Pause(target), _FAILOVER_S, is_minority),
+        ]
+        found += (
+            GroupFault(f"{noun} of {who}", fault, for_s, is_servable, count)
+            for noun, fault, for_s, is_servable in kinds
+        )
+    return found
+
+
+def _targets(size: int) -> Iterator[tuple[str, int, int]]:
+    """Yield each target's name, and its first and last rank. The larger ones have the primary."""
+    yield from (("the primary", 1, 1), ("one member", size, size))
+    minority, majority = (size - 1) // 2, size // 2 + 1
+    if minority > 1:
+        yield "a minority", 1, minority
+    if majority < size:
+        yield "a majority", 1, majority
+    yield "all members", 1, size
+
+
+def _partitions(group: Group, name: str) -> Iterator[GroupFault]:
+    size, ranks = len(group.members), group.selector
+    primary = [ranks(1), ranks(2, size)]
+    shapes = [
+        (f"the primary of {name} from its peers", primary, _FAILOVER_S),
+        (f"the primary of {name} from its peers for 2 min", primary, _LONG_S),
+    ]
+    if size > 2:
+        last = [ranks(size), ranks(1, size - 1)]
+        shapes.append((f"one member of {name} from its peers for 2 min", last, _LONG_S))
+        bridge = [ranks(1, (size - 1) // 2), ranks((size + 3) // 2, size)]
+        shapes.append((f"{name} with one member as a bridge", bridge, _BRIDGE_S))
+    for title, sides, for_s in shapes:
+        yield GroupFault(f"partition of {title}", faults.Partition(sides), for_s, size > 2)
+    if size > 3:
+        halves = faults.Partition([ranks(1, size // 2), ranks(size // 2 + 1, size)])
+        yield GroupFault(f"partition of {name} into halves", halves, _LONG_S, size % 2 == 1)
+    one_way = faults.Partition(primary, one_way=True)
+    yield GroupFault(f"one-way partition of the primary of {name}", one_way, _FAILOVER_S, size > 2)

@@ -1,0 +1,119 @@
+"""The groups of pods that replicate among themselves, as their traffic shows them. Pure."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import combinations, product
+from typing import NamedTuple
+
+from attrs import evolve
+
+from kube_actors.api import Object
+from kube_actors.chaos.plan.application import Application, Workload, name_of, state_of
+from kube_actors.faults import Fault, Selector, UnknownTarget, parse_selectors
+
+Packets = Mapping[tuple[str, str], int]
+"""The number of packets by the names of the pod that sent them, and of the one that got them."""
+
+
+class Group(NamedTuple):
+    """Workloads whose pods talk to each other, and those pods, the primary first."""
+
+    workloads: tuple[str, ...]
+    members: tuple[str, ...]
+
+    def selector(self, first: int, last: int = 0) -> str:
+        """Return the target selector of the members with these ranks, which begin at 1."""
+        ranks = f"members {first}-{last}" if last > first else f"member {first}"
+        return f"{ranks} of {'|'.join(self.workloads)}"
+
+
+def ranked(pods: Collection[str], packets: Packets) -> tuple[str, ...]:
+    """Order pods by how many packets each exchanged with the others.
+
+    A primary comes first: it talks to each replica, which talks mostly to the primary.
+    """
+
+    def exchanged(pod: str) -> int:
+        return sum(packets.get((pod, peer), 0) + packets.get((peer, pod), 0) for peer in pods)
+
+    return tuple(sorted(pods, key=lambda pod: (-exchanged(pod), pod)))
+
+
+def find_groups(app: Application, ever: Packets, lately: Packets) -> tuple[Group, ...]:
+    """Return the groups that the packets since the start show, ranked by those of ``lately``.
+
+    Each workload whose pods talk to each other is one. So are, together, workloads that talk and
+    run one image, as a primary and its replicas do, and groups in which every pod of one talks to
+    every pod of the other, as monitors do with a store. A mere client of a group is not in it.
+    """
+
+    def pods_of(unit: Iterable[str]) -> list[str]:
+        return [name_of(pod) for name in unit for pod in app.workloads[name].pods]
+
+    def talk(one: str, other: str) -> bool:
+        return bool(ever.get((one, other)) and ever.get((other, one)))
+
+    def links(one: Iterable[str], other: Iterable[str]) -> list[bool]:
+        return [talk(*pair) for pair in product(pods_of(one), pods_of(other))]
+
+    alone = [
+        (name,) for name in app.workloads if any(talk(*p) for p in combinations(pods_of([name]), 2))
+    ]
+    alike = [
+        (one, other)
+        for one, other in combinations(app.workloads, 2)
+        if _image(app.workloads[one]) == _image(app.workloads[other]) and any(links([one], [other]))
+    ]
+    units = _components([*alone, *alike])
+    meshes = [(*one, *other) for one, other in combinations(units, 2) if all(links(one, other))]
+    found = dict.fromkeys([*alone, *_components([*units, *meshes])])
+    return tuple(Group(unit, ranked(pods_of(unit), lately)) for unit in found)
+
+
+def _image(workload: Workload) -> str:
+    return str(workload.template["spec"]["containers"][0]["image"])
+
+
+def _components(parts: Iterable[Sequence[str]]) -> list[tuple[str, ...]]:
+    """Unite the parts that overlap."""
+    found: list[set[str]] = []
+    for part in map(set, parts):
+        touched = [each for each in found if each & part]
+        found = [*(each for each in found if not each & part), part.union(*touched)]
+    return sorted(tuple(sorted(each)) for each in found)
+
+
+def has_members(fault: Fault) -> bool:
+    """Check whether a fault has a selector such as ``member 1 of WORKLOAD``."""
+    sides = (*getattr(fault, "targets", ()), *getattr(fault, "peers", ()))
+    return any(selector.members for side in sides for selector in parse_selectors(side))
+
+
+def with_members(fault: Fault, app: Application, packets: Packets) -> Fault:
+    """Replace each such selector by the names of its pods or nodes.
+
+    Raises:
+        UnknownTarget: There is no such workload, or it has too few pods.
+    """
+
+    def names(text: str) -> str:
+        selectors = parse_selectors(text)
+        return ",".join(name for each in selectors for name in _members(each, app, packets))
+
+    sides = (side for side in ("targets", "peers") if getattr(fault, side, ()))
+    return evolve(fault, **{side: tuple(map(names, getattr(fault, side))) for side in sides})
+
+
+def _members(selector: Selector, app: Application, packets: Packets) -> Iterable[str]:
+    if not selector.members:
+        return [selector.text]
+    pods: dict[str, Object] = {}
+    for name in selector.pattern.split("|"):
+        full = name if name.count("/") > 1 else name.replace("/", "/default/", 1)
+        if full not in app.workloads:
+            raise UnknownTarget(f"nothing here is {name!r}: choose from {', '.join(app.workloads)}")
+        pods |= {name_of(pod): pod for pod in app.workloads[full].pods}
+    first, last = selector.members
+    if last > len(pods):
+        raise UnknownTarget(f"{selector.text!r} matches only {', '.join(pods)}")
+    chosen = ranked(pods, packets)[first - 1 : last]
+    return sorted({state_of(pods[name]).node for name in chosen}) if selector.of_nodes else chosen

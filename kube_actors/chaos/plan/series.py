@@ -1,0 +1,70 @@
+"""The rules for one application that takes fault after fault: their order and their end. Pure."""
+
+from collections import Counter
+from collections.abc import Collection
+from typing import Final
+
+from kube_actors.chaos.plan.application import (
+    TERMINATING,
+    Application,
+    Objects,
+    pods_by_workload,
+    replica_counts,
+    state_of,
+)
+from kube_actors.faults import Entry, Fault, Schedule, parse_selectors
+
+_SHORT_S: Final = 15.0
+_MEDIUM_S: Final = 50.0
+_LONG_S: Final = 130.0
+"""By then, a dead node has been noticed, and the programs' own timeouts have passed."""
+_KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill")
+
+
+def urgency(entry: Entry) -> tuple[int, int]:
+    """Return a key by which faults that are short, and likely to lose data, come first.
+
+    Those that move pods come last, since a fault of a node needs a new start after them.
+    """
+    name, for_s = entry.fault.name, entry.for_s or 0
+    sides = getattr(entry.fault, "targets", ())
+    if name not in _KEEPS_PODS or (name == "kill" and for_s > _SHORT_S):
+        return 5, {"kill": 1, "drain": 2}.get(name, 3)
+    if sides == ("node/*",):
+        return 0, 0
+    if for_s <= _SHORT_S:
+        return 2, 0
+    is_split = len(sides) > 1
+    if for_s <= _MEDIUM_S:
+        return (1, 0) if is_split and not getattr(entry.fault, "one_way", False) else (3, 0)
+    return 4, not is_split
+
+
+def placement_of(app: Application) -> Counter[tuple[str, str]]:
+    """Return the number of pods by workload and node."""
+    workloads = app.workloads.items()
+    return Counter((name, state_of(pod).node) for name, each in workloads for pod in each.pods)
+
+
+def needs_first_placement(schedule: Schedule) -> bool:
+    """Check whether a fault is aimed at nodes that were chosen for the pods they had at first."""
+    sides = (side for entry in schedule.entries for side in getattr(entry.fault, "targets", ()))
+    selectors = (selector for side in sides for selector in parse_selectors(side))
+    return any(each.pattern.startswith("node/") and each.text != "node/*" for each in selectors)
+
+
+def is_spent(fault: Fault, nodes: Collection[str], lasted_s: float, objects: Objects) -> bool:
+    """Check whether a drain or a kill of these nodes has nothing left to move or to wait for."""
+    if fault.name == "kill" and lasted_s < _LONG_S:
+        return False
+    counts = replica_counts(objects)
+    for name, pods in pods_by_workload(objects).items():
+        staying = [state for state in map(state_of, pods) if state.state != TERMINATING]
+        hit = sum(state.node in nodes for state in staying)
+        # Only a ReplicaSet replaces a pod of a dead node.
+        if hit and name.startswith(("deployment/", "replicaset/")):
+            return False
+        ready, desired = counts.get(name, (0, 0))
+        if ready < desired - hit * (fault.name == "kill"):
+            return False
+    return True

@@ -1,0 +1,150 @@
+"""Runs one copy of a user's client file, in the user's Python: ``driver.py FILE``.
+
+It imports nothing of this project. Each line of standard input is a call, ``[function, argument,
+reload]``, and gets one line of JSON in reply. What the file prints goes to standard error.
+"""
+
+import sys
+
+if __name__ == "__main__":
+    del sys.path[0]  # This directory's modules must not hide the standard library's or the user's.
+
+import asyncio
+import gc
+import inspect
+import json
+import os
+import traceback
+from collections.abc import AsyncIterable, Iterable
+from types import ModuleType
+from typing import Any
+
+_BUGS = (NameError, ImportError, SyntaxError)
+"""No fault makes the file's own code raise these."""
+
+
+class Misuse(Exception):
+    """The file does not keep to its interface."""
+
+
+class Copy:
+    """The loaded file and its event loop. A failure drops both, with their connections."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._module: ModuleType | None = None
+        self._loop = asyncio.new_event_loop()
+
+    def wait_readable(self, descriptor: int) -> None:
+        """Let an async client answer its server's pings until the next call."""
+        ready = self._loop.create_future()
+        self._loop.add_reader(descriptor, lambda: ready.done() or ready.set_result(None))
+        self._loop.run_until_complete(ready)
+        self._loop.remove_reader(descriptor)
+
+    def answer(self, name: str, argument: str | None, reload: bool) -> dict[str, Any]:
+        """Call one of the file's functions, and return the reply."""
+        try:
+            if reload:
+                self._drop()
+            module = self._module or self._load()
+            if not hasattr(module, name):
+                return {"missing": True}
+            result = self._call(module, name, *() if argument is None else (argument,))
+            return {"values": self._values(name, result)} if name.startswith("read") else {}
+        except BaseException as error:
+            reply = self._describe(error)
+        self._drop()
+        return reply
+
+    def _load(self) -> ModuleType:
+        asyncio.set_event_loop(self._loop)
+        module = self._module = sys.modules["__client__"] = ModuleType("__client__")
+        module.__file__ = self._path
+        with open(self._path, "rb") as file:
+            exec(compile(file.read(), self._path, "exec"), vars(module))
+        for name, example in (("write", "write(value)"), ("read", "read()")):
+            if not callable(getattr(module, name, None)):
+                raise Misuse(f"it must define the function {example}")
+        connect = getattr(module, "connect", None)
+        if getattr(connect, "__module__", "") == module.__name__:  # Libraries have that name too.
+            self._call(module, "connect")
+        return module
+
+    def _call(self, module: ModuleType, name: str, *arguments: str) -> Any:
+        function = getattr(module, name)
+        if name == "setup" and getattr(function, "__module__", "") != module.__name__:
+            return None
+        if inspect.isfunction(function):
+            try:
+                inspect.signature(function).bind(*arguments)
+            except TypeError:
+                count = "one argument" if arguments else "no argument"
+                raise Misuse(f"{name}() must take {count}") from None
+        result = function(*arguments)
+        while inspect.isawaitable(result):
+            result = self._loop.run_until_complete(result)
+        is_lazy = inspect.isgenerator(result) or inspect.isasyncgen(result)
+        if is_lazy and not name.startswith("read"):
+            raise Misuse(f"{name}() is a generator, so calling it does nothing: remove its yield")
+        return result
+
+    def _values(self, name: str, result: Any) -> list[str]:
+        async def collect(values: AsyncIterable[Any]) -> list[Any]:
+            return [value async for value in values]
+
+        if isinstance(result, AsyncIterable):
+            result = self._loop.run_until_complete(collect(result))
+        if isinstance(result, (str, bytes, bytearray)):
+            result = [result]
+        if not isinstance(result, Iterable):
+            raise Misuse(f"{name}() returned {result!r:.80}; return every value, as in a list")
+        values = list(result)
+        for value in values:
+            if not isinstance(value, (str, bytes, bytearray, memoryview)):
+                raise Misuse(f"{name}() returned the item {value!r:.80}; return strings or bytes")
+        return [each if isinstance(each, str) else str(each, "latin-1") for each in values]
+
+    def _describe(self, error: BaseException) -> dict[str, Any]:
+        if isinstance(error, Misuse):
+            return {"broken": str(error)}
+        frames = traceback.extract_tb(error.__traceback__)
+        own = error.__traceback__
+        while own and own.tb_frame.f_code.co_filename != self._path:
+            own = own.tb_next
+        text = "".join(traceback.format_exception(type(error), error, own)).rstrip()
+        if isinstance(error, _BUGS) and frames[-1].filename in (self._path, __file__):
+            return {"broken": text, "module": isinstance(error, ModuleNotFoundError)}
+        return {"error": type(error).__name__, "message": str(error), "traceback": text}
+
+    def _drop(self) -> None:
+        if self._module is None:
+            return
+        if tasks := asyncio.all_tasks(self._loop):
+            for task in tasks:
+                task.cancel()
+            self._loop.run_until_complete(asyncio.wait(tasks, timeout=1))
+        self._loop.close()
+        self._module, self._loop = None, asyncio.new_event_loop()
+        del sys.modules["__client__"]
+        gc.collect()
+
+
+def main(path: str) -> None:
+    """Answer calls until standard input ends."""
+    calls, replies = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(2, 1)
+    sys.argv = [path]
+    sys.path.insert(0, os.path.dirname(path))
+    copy = Copy(path)
+    while True:
+        copy.wait_readable(calls.fileno())
+        if not (line := calls.readline()):
+            os._exit(0)  # The file's threads must not keep it alive.
+        replies.write(json.dumps(copy.answer(*json.loads(line))).encode() + b"\n")
+        replies.flush()
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

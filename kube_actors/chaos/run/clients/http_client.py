@@ -1,0 +1,57 @@
+"""The client of ``--requests``: one HTTP request for each write and read, through a Service."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from kube_actors.chaos.plan import Requests
+from kube_actors.chaos.record import Rejection
+from kube_actors.chaos.run.clients.exchange import Exchange
+from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S
+from kube_actors.chaos.run.load import Load
+
+_EXCERPT_CHARACTERS: Final = 120
+
+
+class HttpClient:
+    """Sends the requests along the routes of a ``Load``."""
+
+    def __init__(self, requests: Requests, load: Load) -> None:
+        self._requests, self._load = requests, load
+        self.reads_all = not requests.read.has_value
+
+    async def prepare(self) -> None:
+        """Do nothing: requests need no set-up."""
+
+    async def write(self, value: str) -> Rejection | None:
+        """Send the write."""
+        exchange = Exchange(self._requests.write, value)
+        reason = await self._load.send(self._requests.write.target, exchange.talk, WRITE_S)
+        is_acknowledged = exchange.status in self._requests.acknowledgements
+        return None if is_acknowledged else _rejection(exchange, reason)
+
+    def replicas(self) -> list[str]:
+        """Return the ready pods of the read's Service."""
+        return [each.pod for each in self._load.replicas(self._requests.read.target)] or [""]
+
+    async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
+        """Send the read or, if it names a value, one for each of ``values``."""
+        request, found = self._requests.read, list[bytes]()
+        backends = (each for each in self._load.replicas(request.target) if each.pod == replica)
+        backend = next(backends, None)
+        if replica and not backend:
+            return Rejection("found its pod not ready")
+        for value in [""] if self.reads_all else values:
+            exchange = Exchange(request, value)
+            reason = await self._load.send(request.target, exchange.talk, READ_S, backend)
+            if value and exchange.status == 404:
+                continue
+            if reason or not 200 <= exchange.status < 300:
+                return _rejection(exchange, reason)
+            asked, body = value.encode(), bytes(exchange.body)
+            found += [asked] * body.count(asked) if value else [body]
+        return b"\n".join(found)
+
+
+def _rejection(exchange: Exchange, reason: str) -> Rejection:
+    excerpt = " ".join(exchange.body[:_EXCERPT_CHARACTERS].decode(errors="replace").split())
+    return Rejection(reason or f"got status {exchange.status}", excerpt)

@@ -1,0 +1,219 @@
+"""Writes unique values with a client, and reads them during the faults and after them."""
+
+import re
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Final, Protocol, TypeVar, cast
+
+import anyio
+
+from kube_actors.chaos.plan import WriteCheck
+from kube_actors.chaos.record import NoFirstResponse, Read, Rejection, WriteHistory
+from kube_actors.checkers import Write
+
+T = TypeVar("T")
+ReadsLeft = Callable[[WriteCheck, WriteHistory], float]
+"""Returns for how many more seconds the final reads must go on."""
+
+WRITE_S: Final = 10.0
+"""Longer than the load waits, because a late acknowledgement is a promise too."""
+READ_S: Final = 30.0
+_POLL_S: Final = 5.0
+_READING_SHARE: Final = 0.05
+"""Reads during the faults take no more of the time, since a long one holds the clock."""
+_LEAD_WRITES: Final = 5
+_BURST_WRITES: Final = 15
+_RECENT_WRITES: Final = 3
+_EARLIER_WRITES: Final = 30
+"""How many writes of earlier runs are checked again, if each costs a request."""
+
+
+class StoreClient(Protocol):
+    """A way to write to the application and to read from it. A ``Rejection`` says why that failed.
+
+    Attributes:
+        reads_all: False if a read must name the values that it looks for.
+    """
+
+    reads_all: bool
+
+    async def prepare(self) -> Rejection | None:
+        """Do what must precede the first write. It is repeated until it succeeds."""
+
+    async def write(self, value: str) -> Rejection | None:
+        """Write a value once."""
+
+    def replicas(self) -> list[str]:
+        """Return the pods to read from at the end; "" stands for an ordinary read."""
+
+    async def read(self, replica: str, values: Sequence[str], *, anew: bool) -> bytes | Rejection:
+        """Return a text with each stored value, or each of ``values``; ``anew``, without state."""
+
+
+class Writer:
+    """Keeps the history of a client's writes and reads. It never repeats a write.
+
+    ``tag`` is in each value, to tell them from those of other runs. ``now_s`` is the run's clock.
+
+    Attributes:
+        subject: The Service or workload that gets the writes.
+    """
+
+    def __init__(
+        self, check: WriteCheck, client: StoreClient, tag: str, now_s: Callable[[], float]
+    ) -> None:
+        self._check, self._client, self._now_s = check, client, now_s
+        self.subject = ""
+        self._prefix, self._count = f"w{tag}n", 0
+        self._writes: dict[str, Write] = {}
+        self._earlier = 0
+        self._acknowledged_s: dict[str, float] = {}
+        self._pending: list[anyio.Event] = []
+        self._before: tuple[Read, ...] = ()
+        self._during: list[Read] = []
+        self._watching = anyio.CancelScope()
+        self._reading = anyio.Lock()
+        self._shared: dict[object, object] = {}
+        """Most reads have the same values, and many the same result, which then share memory."""
+
+    async def write(self) -> str:
+        """Write a new value. Return why that was not acknowledged, or ""."""
+        rejection = await self._write()
+        return rejection.reason if rejection else ""
+
+    async def _write(self) -> Rejection | None:
+        self._count += 1
+        value = f"{self._prefix}{self._count:08d}"
+        self._writes[value] = Write(value, self._now_s(), False)
+        self._pending.append(ended := anyio.Event())
+        try:
+            rejection = await self._client.write(value)
+        finally:
+            self._pending.remove(ended)
+            ended.set()
+        if not rejection:
+            self._writes[value] = self._writes[value]._replace(acknowledged=True)
+            self._acknowledged_s[value] = self._now_s()
+        return rejection
+
+    async def begin(self, timeout_s: float) -> NoFirstResponse | None:
+        """Give the first fault something to lose: a few acknowledged writes, one a second.
+
+        Returns the request that did not succeed within ``timeout_s``, if any.
+
+        Raises:
+            ValueError: The read shows values that were never written.
+        """
+        deadline_s = anyio.current_time() + timeout_s
+        for step in (self._client.prepare, self._write):
+            if rejection := await _retried(step, deadline_s):
+                return NoFirstResponse("write" if self._count else "set-up", rejection)
+        if rejection := await self._await_first_write(deadline_s):
+            return NoFirstResponse("read", rejection)
+        if not self._client.reads_all and any(
+            read.counts for read in await self._read_replicas([f"{self._prefix}{0:08d}"])
+        ):
+            raise ValueError(
+                "--requests: the read's response has a value that was never written, so no "
+                "loss could be seen: use a read that does not repeat its request"
+            )
+        for _ in range(_LEAD_WRITES):
+            await anyio.sleep(1)
+            await self._write()
+        await anyio.sleep(1)
+        return None
+
+    async def burst(self) -> None:
+        """Write a few values without a pause, so that their packets stand out from all others."""
+        for _ in range(_BURST_WRITES):
+            if await self._write():
+                return
+
+    def restart_clock(self) -> None:
+        """Note that the run's clock starts again now."""
+        origin_s = self._now_s()
+        for value, write in self._writes.items():
+            self._writes[value] = write._replace(sent_s=write.sent_s - origin_s)
+        self._acknowledged_s = {v: at_s - origin_s for v, at_s in self._acknowledged_s.items()}
+
+    async def _await_first_write(self, deadline_s: float) -> Rejection | None:
+        """Wait until a read has the last write, since a worker may be ready before it works.
+
+        If it stays missing, that is left to the final reads.
+        """
+        value = next(reversed(self._writes))
+        while True:
+            reads = await self._read_replicas([value])
+            # The ordinary read comes first, and no other can stand in for it.
+            is_answered = [read.counts is not None for read in reads]
+            if any(is_answered) and (reads[0].replica or is_answered[0]):
+                self._before = reads
+                if any(value in dict(read.counts or ()) for read in reads):
+                    return None
+            if anyio.current_time() >= deadline_s:
+                return None if self._before else reads[0].rejection
+            await anyio.sleep(1)
+
+    async def watch(self) -> None:
+        """Read from one replica after the other, until ``read_back``."""
+        with anyio.CancelScope() as self._watching:
+            pause_s = _POLL_S
+            while True:
+                await anyio.sleep(pause_s)
+                replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
+                replica = replicas[len(self._during) % len(replicas)]
+                async with self._reading:
+                    self._during.append(read := await self._read(replica, recent, anew=False))
+                took_s = 0 if read.counts is None else read.ended_s - read.began_s
+                pause_s = min(max(_POLL_S, took_s / _READING_SHARE), READ_S)
+
+    async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> WriteHistory:
+        """Read from every replica in rounds, until ``reads_left_s`` or the time is up."""
+        async with self._reading:
+            self._watching.cancel()
+        while self._pending:
+            await self._pending[0].wait()
+        check, deadline_s = self._check, anyio.current_time() + timeout_s
+        writes, rounds = tuple(self._writes.values()), list[tuple[Read, ...]]()
+        rest = tuple(self._during), dict(self._acknowledged_s), self._earlier, self.subject
+        while True:
+            is_last = anyio.current_time() >= deadline_s
+            rounds.append(await self._read_replicas([w.value for w in writes if w.acknowledged]))
+            history = WriteHistory(writes, self._before, tuple(rounds), *rest)
+            if not (left_s := reads_left_s(check, history)) or is_last:
+                return history
+            # With a read of one value, each round costs one request for each write.
+            longer_s = 0 if self._client.reads_all else min(left_s, check.settle_s / 4)
+            await anyio.sleep(max(_POLL_S, longer_s))
+
+    def carry_over(self) -> None:
+        """Begin the history of the next run, in which this one's writes are checked again."""
+        kept = list(self._writes.items())
+        self._writes = dict(kept if self._client.reads_all else kept[-_EARLIER_WRITES:])
+        self._earlier, self._during, self._shared = len(self._writes), [], {}
+
+    async def _read_replicas(self, values: Sequence[str]) -> tuple[Read, ...]:
+        replicas = self._client.replicas()
+        return tuple([await self._read(replica, values, anew=True) for replica in replicas])
+
+    async def _read(self, replica: str, values: Sequence[str], *, anew: bool) -> Read:
+        began_s, asked = self._now_s(), None if self._client.reads_all else tuple(values)
+        text = await self._client.read(replica, values, anew=anew)
+        if isinstance(text, Rejection):
+            return Read(replica, began_s, self._now_s(), None, text)
+        counts = Counter(map(bytes.decode, re.findall(f"{self._prefix}[0-9]{{8}}".encode(), text)))
+        result = self._share(frozenset(map(self._share, counts.items())))
+        return Read(replica, began_s, self._now_s(), result, None, asked)
+
+    def _share(self, value: T) -> T:
+        return cast(T, self._shared.setdefault(value, value))
+
+
+async def _retried(
+    step: Callable[[], Awaitable[Rejection | None]], deadline_s: float
+) -> Rejection | None:
+    while rejection := await step():
+        if anyio.current_time() >= deadline_s:
+            break
+        await anyio.sleep(1)
+    return rejection

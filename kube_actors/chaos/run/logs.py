@@ -1,0 +1,81 @@
+"""The logs of a run's containers and clients, whole up to a size."""
+
+from collections import deque
+from collections.abc import AsyncIterable, Iterator
+from operator import itemgetter
+from typing import Final
+
+import anyio
+
+from kube_actors.chaos.record import LogGap
+
+Line = tuple[float, str, str]
+"""The time of a line, the name of its container, and its text."""
+
+LOG_CHARACTERS_MAX: Final = 2 << 20
+"""How much is kept of one container's log before the run's time 0, and again after it."""
+_LINE_CHARACTERS_MAX: Final = 10_000
+_TAIL_LINES: Final = 100
+_LAST_LINES: Final = 3
+
+
+class _Part:
+    """The beginning of a log, up to the limit, and its last lines."""
+
+    def __init__(self) -> None:
+        self.head: list[Line] = []
+        self.tail: deque[Line] = deque(maxlen=_TAIL_LINES)
+        self.characters = self.count = 0
+
+    def add(self, line: Line) -> None:
+        self.characters += len(line[2]) + 1
+        self.count += 1
+        (self.head if self.characters <= LOG_CHARACTERS_MAX else self.tail).append(line)
+
+
+class Logs:
+    """Collects lines by the identifier of a container. Its instances may share a name."""
+
+    def __init__(self) -> None:
+        self._before: list[_Part] = []
+        self._parts: dict[str, _Part] = {}
+        self._last: dict[str, deque[str]] = {}
+
+    async def follow(self, key: str, name: str, chunks: AsyncIterable[bytes]) -> None:
+        """Add what a stream has, until it ends."""
+        async for chunk in chunks:
+            self.add(key, name, chunk.decode(errors="replace"))
+
+    def add(self, key: str, name: str, text: str) -> None:
+        """Add lines that have just been written."""
+        part, now_s = self._parts.setdefault(key, _Part()), anyio.current_time()
+        last = self._last.setdefault(key, deque(maxlen=_LAST_LINES))
+        for line in text.splitlines():
+            part.add((now_s, name, line[:_LINE_CHARACTERS_MAX]))
+            if line.strip():
+                last.append(line[:500])
+
+    def last_lines(self, key: str) -> tuple[str, ...]:
+        """Return the beginnings of a container's last lines that are not empty."""
+        return tuple(self._last.get(key, ()))
+
+    def mark(self) -> None:
+        """Give each log new room, so that a noisy start cannot crowd out the faults."""
+        self._before, self._parts = list(self._parts.values()), {}
+
+    def clear(self) -> None:
+        """Forget the lines of a run that has ended."""
+        self._before, self._parts = [], {}
+
+    def lines(self, origin_s: float) -> tuple[Line, ...]:
+        """Return the lines in order. ``origin_s`` is the event loop's time at the run's time 0."""
+        parts = (*self._before, *self._parts.values())
+        lines = sorted((line for p in parts for line in (*p.head, *p.tail)), key=itemgetter(0))
+        return tuple((at_s - origin_s, name, text) for at_s, name, text in lines)
+
+    def gaps(self, origin_s: float) -> Iterator[LogGap]:
+        """Yield where lines were left out."""
+        for part in (*self._before, *self._parts.values()):
+            if count := part.count - len(part.head) - len(part.tail):
+                begin_s, end_s = part.head[-1][0] - origin_s, part.tail[0][0] - origin_s
+                yield LogGap(part.tail[0][1], begin_s, end_s, count)

@@ -1,0 +1,148 @@
+"""A series of runs on one application, which takes fault after fault without a new start."""
+
+import math
+from collections.abc import Awaitable, Callable
+from datetime import datetime
+from typing import Final
+
+import anyio
+from attrs import evolve
+
+from kube_actors.api import Object
+from kube_actors.chaos.plan import Application, Experiment, Plan, is_spent
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.runner import ChaosRun
+from kube_actors.chaos.run.timelines import Timelines
+from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import Entry, Schedule
+
+HandOver = Callable[[Record], Awaitable[Experiment | None]]
+"""Takes the record of a run that recovered, and returns the next experiment, if there is one."""
+
+_GAP_S: Final = 2.0
+"""Lets the tasks and the last requests of a run end."""
+_CALM_S: Final = 10
+
+
+class SeriesRun(ChaosRun):
+    """Makes runs of the sweep until one cannot go on, or ``hand_over`` has no further one.
+
+    ``execute`` returns the record of the last. ``cancelled`` returns if the series must end early.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        seed: int,
+        reads_left_s: ReadsLeft,
+        experiment: Experiment,
+        hand_over: HandOver,
+        cancelled: Callable[[], Awaitable[None]],
+    ) -> None:
+        super().__init__(plan, seed, reads_left_s, experiment)
+        self._hand_over, self._cancelled = hand_over, cancelled
+        self._earlier: list[Entry] = []
+        self._first_s, self._since_s = 0.0, -math.inf
+
+    async def set_up(self) -> None:
+        """Also note when the first run begins."""
+        self._start_for_run(self._end_on_order)
+        await super().set_up()
+        self._first_s = anyio.current_time()
+
+    async def _end_on_order(self) -> None:
+        await self._cancelled()
+        self.stop()
+
+    async def play(self, schedule: Schedule, end_s: float) -> None:
+        """Play a schedule, but end its only fault as soon as nothing more can change."""
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._end_when_spent, schedule, tasks.cancel_scope)
+            await super().play(schedule, end_s)
+            tasks.cancel_scope.cancel()
+        self.cluster.faults.heal()
+
+    async def _end_when_spent(self, schedule: Schedule, scope: anyio.CancelScope) -> None:
+        if [entry.fault.name for entry in schedule.entries] not in (["kill"], ["drain"]):
+            return
+        calm_s = 0
+        while calm_s < _CALM_S:
+            await anyio.sleep(1)
+            calm_s = calm_s + 1 if any(map(self._is_spent, self.cluster.faults.active)) else 0
+        (entry,) = schedule.entries
+        self._add(schedule=Schedule([entry.ending(round(self.now_s, 2))]))
+        scope.cancel()
+
+    def _is_spent(self, handle: FaultHandle) -> bool:
+        if handle.pending or self._load.has_outage():
+            return False
+        lasted_s = anyio.current_time() - handle.began_s
+        return is_spent(handle.fault, handle.targets, lasted_s, self._mirror.objects())
+
+    async def go_on(self) -> bool:
+        """Hand over the run's record, and prepare the next run if there is one."""
+        record = self.outcome()
+        self._forget(record)
+        await anyio.sleep(_GAP_S)
+        if (experiment := await self._hand_over(record)) is None:
+            return False
+        self._experiment = experiment
+        self._name_run()
+        self._start_for_run(self._end_on_order)
+        # Earlier crashes must not lengthen the outage of the next one.
+        for machine in self.cluster.faults.machines.values():
+            machine.pods.forget_restarts()
+        self._add(application=Application.of(self._mirror.objects()))
+        await self._prepare_faults()
+        self._timelines = Timelines()
+        self._load.reset()
+        return True
+
+    def _forget(self, record: Record) -> None:
+        """End a run's tasks, and keep only what is true of the next run too."""
+        while self._run_scopes:
+            self._run_scopes.pop().cancel()
+        self._earlier += self._entries()
+        self._phase, self._since_s = "start", record.epoch_s + record.end_s
+        self._record = Record(
+            record.seed,
+            application=record.application,
+            silences=record.silences,
+            excluded=record.excluded,
+            scripted=record.scripted,
+            real_pod_faults=record.real_pod_faults,
+        )
+        for collection in (
+            self.injections,
+            self.skipped,
+            self.errors,
+            self._containers,
+            self._logs,
+        ):
+            collection.clear()
+        if self._writer:
+            self._writer.carry_over()
+
+    def _entries(self) -> list[Entry]:
+        """Return this run's faults as they were injected, in the time of the first run."""
+        entries = []
+        for each in self.injections.values():
+            fault, at_s = each.handle.fault, round(each.handle.began_s - self._first_s, 2)
+            for_s = (self.now_s if each.end_s is None else each.end_s) - each.begin_s
+            entries.append(
+                Entry(at_s, fault, max(round(for_s, 2), 0.01) if fault.spec.lasting else None)
+            )
+        return entries
+
+    def outcome(self) -> Record:
+        """Add the faults of the earlier runs."""
+        series = Schedule([*self._earlier, *self._entries()]) if self._earlier else None
+        return evolve(super().outcome(), series=series)
+
+    def _events(self) -> list[Object]:
+        def time_s(event: Object) -> float:
+            stamp = event.get("lastTimestamp") or event["metadata"]["creationTimestamp"]
+            return datetime.fromisoformat(stamp).timestamp()
+
+        return [event for event in super()._events() if time_s(event) >= self._since_s]

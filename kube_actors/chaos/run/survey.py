@@ -1,0 +1,74 @@
+"""Counts the packets between real pods, which show who replicates to whom."""
+
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+import anyio
+
+from kube_actors.chaos.plan import Application, Objects, Packets, name_of
+from kube_actors.cluster import Cluster
+from kube_actors.network import start_counting, stop_counting
+
+_CLIENTS: Final = ""
+_QUIET_S: Final = 5.0
+_ECHO_S: Final = 0.2
+"""The time for asynchronous replication to follow a write."""
+
+
+class Survey:
+    """Measures while no fault is active. Without the namespace network, it sees no packets.
+
+    Attributes:
+        ever: The packets of the start and of every ``measure``.
+        lately: Those of the last ``measure``.
+    """
+
+    def __init__(self, cluster: Cluster, objects: Callable[[], Objects]) -> None:
+        self._nodes, self._objects = list(cluster.wiring.nodes.values()), objects
+        self.ever = Counter[tuple[str, str]]()
+        self.lately: Packets = {}
+
+    async def start(self) -> None:
+        """Begin to count, before the pods start."""
+        await start_counting(self._nodes)
+
+    async def finish_start(self) -> None:
+        """Note who has talked to whom since ``start``."""
+        await self._collect()
+
+    async def measure(self, burst: Callable[[], Awaitable[None]] | None) -> None:
+        """Count the packets of a burst of writes or, without one, of a few quiet seconds."""
+        if not (self._nodes and (burst or any(all(pair) for pair in self.ever))):
+            return
+        await start_counting(self._nodes)
+        if burst:
+            await burst()
+        await anyio.sleep(_ECHO_S if burst else _QUIET_S)
+        self.lately = await self._collect()
+
+    async def _collect(self) -> Packets:
+        counts = await stop_counting(self._nodes)
+        pods = self._objects().get("pods", ())
+        live = (pod for pod in pods if pod["status"].get("phase") == "Running")
+        names = {pod["status"].get("podIP"): name_of(pod) for pod in live}
+        names |= {node.fabric.address: _CLIENTS for node in self._nodes}
+        packets = {
+            (names[source], names[destination]): count
+            for (source, destination), count in counts.items()
+            if source != destination and {source, destination} <= names.keys()
+        }
+        self.ever.update(packets)
+        return packets
+
+    def written_to(self, app: Application) -> str:
+        """Return the workload that answered the last burst most, or the first of its Services."""
+
+        def answers(name: str) -> int:
+            pods = map(name_of, app.workloads[name].pods)
+            return sum(self.lately.get((pod, _CLIENTS), 0) for pod in pods)
+
+        workload = max(app.workloads, key=answers)
+        services = [name for name, behind in app.services.items() if workload in behind]
+        services.sort(key=lambda name: app.specs[name].get("clusterIP") == "None")
+        return next(iter(services), workload)

@@ -1,0 +1,78 @@
+"""Serves the sweep's experiments on one running application, and starts it anew after damage."""
+
+from collections import Counter
+
+import anyio
+
+from kube_actors.campaign import Channel
+from kube_actors.chaos.judge import is_damaged, judge_run, reads_left_s
+from kube_actors.chaos.plan import (
+    Application,
+    Experiment,
+    Plan,
+    needs_first_placement,
+    placement_of,
+)
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.report import Result, result_of
+from kube_actors.chaos.run import SeriesRun
+from kube_actors.host import real_time_only
+
+
+def serve_series(plan: Plan, seed: int, channel: Channel[Experiment, Result]) -> None:
+    """Run each experiment that a worker gets, until there are no more."""
+    _Series(plan, seed, channel).serve()
+
+
+class _Series:
+    def __init__(self, plan: Plan, seed: int, channel: Channel[Experiment, Result]) -> None:
+        self._plan, self._seed, self._channel = plan, seed, channel
+        self._experiment = channel.receive()
+        self._is_answered = False
+        self._placement: Counter[tuple[str, str]] | None = None
+
+    def serve(self) -> None:
+        while self._experiment is not None:
+            self._is_answered, self._placement = False, None
+            try:
+                record = SeriesRun(
+                    self._plan,
+                    self._seed,
+                    reads_left_s,
+                    self._experiment,
+                    self._hand_over,
+                    self._await_end,
+                ).execute()
+                if self._experiment is not None and not self._is_answered:
+                    self._answer(record)
+                    self._experiment = self._channel.receive()
+            except Exception as error:
+                self._channel.fail(error)
+                return
+
+    def _answer(self, record: Record) -> bool:
+        """Send the result of a run, and return whether its application is fit for another."""
+        verdict = judge_run(self._plan, record)
+        self._channel.send(result_of(self._plan, record, verdict))
+        self._is_answered = True
+        return not is_damaged(record, verdict)
+
+    async def _await_end(self) -> None:
+        """During a run, only the order to end can arrive."""
+        await anyio.wait_readable(self._channel.fileno())
+        self._experiment = self._channel.receive()
+
+    async def _hand_over(self, record: Record) -> Experiment | None:
+        with real_time_only(), anyio.CancelScope(shield=True):
+            is_fit = self._answer(record)
+            await anyio.wait_readable(self._channel.fileno())
+            experiment = self._experiment = self._channel.receive()
+        if self._placement is None:
+            self._placement = placement_of(record.application)
+        has_moved = placement_of(Application.of(record.objects)) != self._placement
+        if not (experiment and is_fit) or (
+            has_moved and needs_first_placement(experiment.schedule)
+        ):
+            return None
+        self._is_answered = False
+        return experiment
