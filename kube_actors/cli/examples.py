@@ -21,6 +21,7 @@ EXAMPLES: Final = {
     "operators": "operators with one bug each, for `kube-actors test`",
     "orders": "gunicorn, Celery, Redis and PostgreSQL with three bugs, for `kube-actors chaos run`",
     "raft": "the Raft library on its own",
+    "redis-sentinel": "a failover that loses acknowledged writes, for `kube-actors chaos run`",
     "shop": "a Python application with three bugs, and a search that finds them",
     "site_operator": "an operator's repository with a Helm chart and one bug",
     "stages.yaml": "KWOK stages for `kube-actors up --stages`",

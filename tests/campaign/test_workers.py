@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from kube_actors.campaign import Lost, minimize, run_in_order
+from kube_actors.campaign import Lost, StatefulPool, minimize, run_in_order
 
 
 def test_results_keep_task_order_and_a_worker_crash_loses_only_its_task() -> None:
@@ -43,3 +43,19 @@ def test_minimize_keeps_exactly_the_required_faults(seed: int) -> None:
     )
     assert smallest.faults == (0, *sorted(needed))
     assert smallest.failure == len(needed) + 1
+
+
+def test_a_stateful_worker_keeps_its_state_and_cleans_up_when_it_is_closed(tmp_path) -> None:
+    def serve(channel):
+        total = 0
+        while (number := channel.receive()) is not None:
+            total += number
+            # The pool is closed before it has read the last result, which fits in no buffer.
+            channel.send((total, bytes(4 << 20)))
+        (tmp_path / "end").write_text(str(total))
+
+    pool = StatefulPool(serve, 1)
+    assert [result[0] for _, result in pool.results([1, 2])] == [1, 3]
+    assert next(pool.results([3, 4]))[1][0] == 6
+    pool.close()
+    assert (tmp_path / "end").read_text() == "10"

@@ -66,3 +66,13 @@ def test_an_error_names_the_line_and_the_field(write, read_, more, message, tmp_
 def test_a_file_needs_a_write_and_a_read(text, tmp_path):
     with pytest.raises(InputError, match="read"):
         read(tmp_path, text)
+
+
+def test_one_status_and_a_value_in_braces_are_accepted(tmp_path):
+    text = """
+    write: {url: "http://web/${VALUE}", status: 201, body: "${VALUE}x", headers: {a: "${VALUE}"}}
+    read: {url: "http://web/"}
+    """
+    write = (requests := read(tmp_path, text)).write
+    assert requests.acknowledgements == (201,)
+    assert (write.target.path, write.body, write.headers["a"]) == ("/$VALUE", "$VALUEx", "$VALUE")

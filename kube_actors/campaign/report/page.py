@@ -1,4 +1,4 @@
-"""The report of a campaign: one HTML page without scripts, made of blocks.
+"""The report of a campaign: one HTML page, made of blocks. Only the filter of a log is a script.
 
 Every string is escaped by the templates, so callers pass plain text. A ``tone`` is a CSS class:
 ``good``, ``failed``, ``fault`` or ``faint``.
@@ -7,7 +7,7 @@ Every string is escaped by the templates, so callers pass plain text. A ``tone``
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from attrs import Factory, evolve, field, frozen
 
@@ -22,7 +22,8 @@ from kube_actors.serialization import (
 )
 
 Block: TypeAlias = (
-    "str | Text | Links | Code | Table | Grid | Timeline | Events | Columns | Section | Finding"
+    "str | Text | Links | Code | Log | Table | Grid | Timeline | Events | Columns | Section"
+    " | Finding"
 )
 """A part of a page. A string is a paragraph; an empty one is left out."""
 
@@ -57,6 +58,26 @@ class Code:
     copy: bool = False
 
 
+class LogLine(NamedTuple):
+    """A line of a ``Log``. One of the tone ``fault`` passes every filter."""
+
+    at_s: float
+    source: str
+    text: str
+    tone: str = ""
+
+
+@frozen
+class Log:
+    """Lines with a filter, scrolled to the ``anchor``. The file ``href`` has all ``total``."""
+
+    title: str
+    lines: Sequence[LogLine]
+    anchor: int
+    total: int
+    href: str = field(validator=_check_relative)
+
+
 @frozen
 class Table:
     """A table, left out if it has no rows. A row of one cell among wider ones is a subheading."""
@@ -82,12 +103,27 @@ class Series:
 
 
 @frozen
+class Lane:
+    """A row of ``spans`` as (begin, end, tone, description), and of ``marks``: times by tone."""
+
+    title: str
+    spans: Sequence[tuple[float, float, str, str]] = ()
+    marks: Mapping[str, Sequence[float]] = Factory(dict)
+
+
+@frozen
 class Timeline:
-    """Faults as (begin, end, description), above plots on the same time axis."""
+    """Faults as (begin, end, description), above lanes and plots on the same time axis."""
 
     end_s: float
     faults: Sequence[tuple[float, float, str]]
     series: Sequence[Series] = ()
+    lanes: Sequence[Lane] = ()
+    begin_s: float = 0.0
+
+    def share(self, at_s: float) -> float:
+        """Return where a time is on the axis, from 0 to 1."""
+        return min(max((at_s - self.begin_s) / (max(self.end_s, 1) - self.begin_s), 0), 1)
 
 
 @frozen
@@ -141,6 +177,13 @@ class Section:
     tone: str = ""
 
 
+def _has_log(blocks: Sequence[Block]) -> bool:
+    return any(
+        isinstance(block, Log) or (isinstance(block, Section) and _has_log(block.blocks))
+        for block in blocks
+    )
+
+
 @frozen
 class Report:
     """A page that begins with the ``verdict`` and ends with the ``evidence``."""
@@ -155,7 +198,9 @@ class Report:
 
     def render(self) -> str:
         """Return the page as HTML."""
-        return render_template("report.html", title=self.title, report=self)
+        return render_template(
+            "report.html", title=self.title, report=self, has_log=_has_log(self.blocks)
+        )
 
     def write(
         self,

@@ -20,7 +20,7 @@ _LONG_S: Final = 130.0
 
 
 class GroupFault(NamedTuple):
-    """A fault of a group. It ``is_servable`` if it leaves a majority that can talk.
+    """A fault of a group. It ``is_servable`` if it stops one member, or leaves a majority.
 
     ``stopped`` is the number of members that it stops.
     """
@@ -39,12 +39,12 @@ def group_faults(group: Group) -> list[GroupFault]:
     size = len(group.members)
     for role, first, last in _targets(size):
         target, count = group.selector(first, last), last - first + 1
-        who, is_minority = f"{role} of {name}", 2 * count < size
+        who, is_minority = f"{role} of {name}", count == 1 or 2 * count < size
         nodes = f"node{'s' * (count > 1)} of {target}"
         # Several nodes may well have further members.
         kinds: list[tuple[str, Fault, float | None, bool]] = [
             ("crash", faults.ContainerExit(target, 137), None, is_minority),
-            ("power cut", faults.Kill(nodes), POWER_CUT_S, is_minority and count == 1),
+            ("power cut", faults.Kill(nodes), POWER_CUT_S, count == 1),
             ("pause", faults.Pause(target), _FAILOVER_S, is_minority),
         ]
         found += (

@@ -11,14 +11,12 @@ from kube_actors.campaign.report import (
     Code,
     Report,
     Section,
-    Series,
     Table,
     Text,
-    Timeline,
     junit,
 )
 from kube_actors.chaos.plan import short_name
-from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.report.logs import log_block, log_file
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, patches_of, worst_rows
@@ -34,8 +32,9 @@ from kube_actors.chaos.report.summary import (
     summarize_writes,
     table,
 )
+from kube_actors.chaos.report.timeline import timeline_of
 from kube_actors.faults import Evidence
-from kube_actors.serialization import write_remedies
+from kube_actors.serialization import output_kinds, write_attachment, write_remedies
 
 _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
@@ -70,7 +69,7 @@ def write_report(
     name: str = "",
     is_complete: bool = True,
 ) -> Path:
-    """Write ``report.html``, ``junit.xml`` and the remedies that helped, as ``remedies.yaml``.
+    """Write ``report.html``, ``junit.xml``, each run's logs, and ``remedies.yaml`` if one helped.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
     the verdict, if remedies were tried, and ``name`` the application's. Returns the path of the
@@ -91,7 +90,7 @@ def write_report(
     if patches:
         blocks.append(Section("The patches that helped", [Code(patches, copy=True)], folded=True))
     cases, cited = [], {row.result.name for row in rows}
-    for index, result in enumerate(sorted(results, key=lambda run: run.violation is None)):
+    for index, result in enumerate(sorted(results, key=_gravity)):
         found = finding_of(result, commands.get(result.name, "")) if result.violation else None
         notes = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
         details = [*(found.lines() if found else ()), *notes]
@@ -99,7 +98,7 @@ def write_report(
         if found or index < _DETAILED_MAX or result.name in cited:
             title = f"{result.name}: {'failed' if found else 'passed'}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
-            parts = [found or "", *notes, *_observations(result)]
+            parts = [found or "", *notes, *_observations(result, directory, anchors[result.name])]
             is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
             blocks.append(
                 Section(title, parts, anchors[result.name], not is_open, "failed" * bool(found))
@@ -117,9 +116,14 @@ def write_report(
     return page
 
 
+def _gravity(result: Result) -> tuple[bool, bool]:
+    """Sort lost data first, and then other failures."""
+    return not (result.writes and result.writes.lost), result.violation is None
+
+
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:
-    """Return each subject's worst harm under each kind of fault, as coloured cells."""
-    runs = [result for result in results if result.hits and not result.is_preparation]
+    """Return the wrong data and each subject's worst harm by kind of fault, as coloured cells."""
+    runs = [run for run in results if run.hits and (run.writes or not run.is_preparation)]
 
     def label(result: Result, *, with_nodes: bool) -> str:
         if len(result.hits) > 1:
@@ -150,24 +154,36 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         (short_name(name, subjects), *(cell(name, column) for column in columns.values()))
         for name in subjects
     ]
+    if any(result.writes for result in runs):
+        lines.insert(0, ("acknowledged writes", *(_data(c, anchors) for c in columns.values())))
     return Table(("Service", *columns), lines)
 
 
-def _observations(result: Result) -> Iterator[Block]:
+def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
+    audits = {result.name: result.writes for result in results if result.writes}
+    for fate, text in (("lost", "lost"), ("duplicated", "applied twice")):
+        counts = {name: len(getattr(audit, fate)) for name, audit in audits.items()}
+        if total := sum(counts.values()):
+            return Text(
+                f"{total:,} {text}", "cell down", f"#{anchors[max(counts, key=counts.__getitem__)]}"
+            )
+    is_whole = len(audits) == len(results)
+    return Text("none lost", "cell well") if is_whole else Text("not measured", "cell faint")
+
+
+def _observations(result: Result, directory: Path, anchor: str) -> Iterator[Block]:
+    """Yield what the page shows of a run, and write its logs."""
     if result.writes:
         yield summarize_writes([result.writes])
     hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
-    series = [Series(f"Failed requests a second to {name}", _steps(hurt[name])) for name in hurt]
-    for name, counts in result.ready.items():
-        if len(counts) > 1 or len(result.ready) == 1:
-            series.append(Series(f"Ready replicas of {name}", counts))
-    for name, requests in result.requests.items():
-        errors = [at_s for at_s, _, succeeded in requests if not succeeded]
-        title = f"{name}: latency in ms; {len(errors)} of {len(requests)} requests failed (red)"
-        series.append(
-            Series(title, [(at_s, 1000 * took_s) for at_s, took_s, _ in requests], errors)
+    yield timeline_of(result)
+    if (audit := result.writes) and (audit.lost or audit.duplicated):
+        fates = [(write, "lost") for write in audit.lost[:_WRITES_MAX]]
+        fates += [(write, "applied twice or more") for write in audit.duplicated[:_WRITES_MAX]]
+        yield Table(
+            (f"Acknowledged write (up to {_WRITES_MAX} of each kind)", "sent at", "outcome"),
+            [(write.value, f"{write.sent_s:.1f} s", fate) for write, fate in fates],
         )
-    yield Timeline(result.end_s, result.injected, series)
     yield Table(
         ("Requests to", "sent", "failed", "longest outage"),
         [
@@ -176,27 +192,13 @@ def _observations(result: Result) -> Iterator[Block]:
             for reason, count in found.reasons.most_common()
         ],
     )
-    if (audit := result.writes) and (audit.lost or audit.duplicated):
-        fates = [(write, "lost") for write in audit.lost[:_WRITES_MAX]]
-        fates += [(write, "applied twice or more") for write in audit.duplicated[:_WRITES_MAX]]
-        yield Table(
-            (f"Acknowledged write (up to {_WRITES_MAX} of each kind)", "sent at", "outcome"),
-            [(write.value, f"{write.sent_s:.1f} s", fate) for write, fate in fates],
-        )
-    lines = [(begin_s, "FAULT", text) for begin_s, _, text in result.injected] + result.pod_logs
-    lines.sort(key=lambda line: line[0])
     if result.pod_logs:
-        yield Code("\n".join(f"{at:8.2f} s  {who}  {text}" for at, who, text in lines), "Pod logs")
+        path = write_attachment(
+            directory / f"{anchor}.log", log_file(result), output_kinds.RUN_LOGS
+        )
+        yield log_block(result, path.name)
     if result.event_lines:
         events = (f"{at:6.0f} s  {about}  {text}" for at, about, text in result.event_lines)
         yield Code("\n".join(events), "Events")
     if result.log:
         yield Code("\n".join(result.log), "Errors of the cluster's components")
-
-
-def _steps(traffic: Traffic) -> list[tuple[float, float]]:
-    counts = traffic.failures
-    times = sorted({0, *counts, *(second + 1 for second in counts)})
-    return [
-        (at, counts.get(at, 0)) for at in times if not at or counts.get(at) != counts.get(at - 1)
-    ]

@@ -8,7 +8,7 @@ from attrs import Factory, define
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Application, Group, PodState
 from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Traffic
-from kube_actors.checkers import ReadAudit, WriteAudit
+from kube_actors.checkers import ReadAudit, Write, WriteAudit
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
@@ -79,6 +79,8 @@ class Result:
         addresses: The name of the pod or Service that had each IP address.
         log_gaps: The lines that are not in ``pod_logs``.
         reads: What the reads during the faults showed, if one succeeded.
+        sent: The run's own writes.
+        has_skipped: True if the clock could jump over idle time.
     """
 
     seed: int
@@ -121,6 +123,8 @@ class Result:
     addresses: dict[str, str] = Factory(dict)
     log_gaps: tuple[LogGap, ...] = ()
     reads: ReadAudit | None = None
+    sent: tuple[Write, ...] = ()
+    has_skipped: bool = False
 
     @property
     def violations(self) -> list[Violation]:

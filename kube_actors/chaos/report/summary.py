@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import short_name
+from kube_actors.chaos.plan import Group, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.causes import find_dependencies
 from kube_actors.chaos.report.phrases import describe_crash, describe_reads, last_lines, seconds
@@ -36,12 +36,19 @@ def outages(result: Result) -> list[str]:
 
 
 def run_notes(result: Result) -> list[str]:
-    """Return a line for each fault that a run did not inject, and each container that crashed."""
+    """Return the faults that a run did not inject, its crashes and, without faults, its groups."""
     first = {crash.name: crash for crash in reversed(result.crashes) if crash.seen_s >= 0}
+    groups = () if result.injected else result.groups
     return [
+        *(f"a group: {_members(group)}" for group in groups),
         *(f"not injected: {text}" for text in result.skipped),
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
     ]
+
+
+def _members(group: Group) -> str:
+    primary, *others = (name.rpartition("/")[2] for name in group.members)
+    return ", ".join((f"{primary} (the primary)", *others))
 
 
 def headline(
@@ -162,6 +169,11 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     if not limited and any(row.weakness.under for row in rows):
         lines.append(
             "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."
+        )
+    if any(result.has_skipped and result.injected for result in results):
+        lines.append(
+            "note: TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an "
+            "outage may depend on one, repeat this command with --no-jumps"
         )
     if images := {image for result in results for image in result.scripted}:
         lines.append(

@@ -69,10 +69,6 @@ from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.serialization import printable
 
-_KERNEL_TIMERS: Final = (
-    "TIME_WAIT, conntrack and ARP entries expire on the machine's clock: if an outage may "
-    "depend on one, repeat this command with --no-jumps"
-)
 _UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed"
 _LESS_BUSY: Final = "run it on a machine that is less busy"
 _NO_DISKS: Final = {
@@ -88,7 +84,7 @@ _NO_DISKS: Final = {
 def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
     """Return what the terminal, the page, JUnit and JSON say of one run."""
     violations = [_violation(finding, record, verdict) for finding in verdict.findings]
-    set_up_error = _trouble(record, verdict)
+    set_up_error = _set_up_error(record, verdict)
     if set_up_error and not violations:
         violations.append(Violation("set-up", set_up_error, record.end_s))
     evidence = deepcopy(record.totals)
@@ -141,6 +137,8 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         addresses=dict(record.addresses),
         log_gaps=record.log_gaps,
         reads=verdict.reads,
+        sent=record.writes.writes[record.writes.earlier :] if record.writes else (),
+        has_skipped=record.has_skipped,
     )
 
 
@@ -283,8 +281,7 @@ def _joined(*parts: str) -> str:
 # -- the machine, and warnings
 
 
-def _trouble(record: Record, verdict: RunVerdict) -> str:
-    """Say what the machine or the client did to a run, and what to do about it."""
+def _set_up_error(record: Record, verdict: RunVerdict) -> str:
     match trouble := verdict.trouble:
         case None:
             return ""
@@ -292,6 +289,12 @@ def _trouble(record: Record, verdict: RunVerdict) -> str:
             assert isinstance(stop.problem, NoFirstResponse)
             text = f"the client does not work: {_stop(stop, record, verdict)}"
             return "\n".join(filter(None, (text, stop.problem.rejection.traceback)))
+    return describe_trouble(trouble)
+
+
+def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
+    """Say what the machine did to a run, and what to do about it."""
+    match trouble:
         case Stall(begin_s, end_s):
             return f"{_stall(begin_s, end_s)}: {_LESS_BUSY}"
         case Starvation():
@@ -339,8 +342,6 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
         yield _UNDECIDED
     yield from (_stall(*stall) for stall in record.stalls[:1])
     yield from map(_starvation, verdict.starved)
-    if record.has_skipped and record.injections:
-        yield _KERNEL_TIMERS
 
 
 def _note(note: Note) -> str:

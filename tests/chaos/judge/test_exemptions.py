@@ -32,7 +32,7 @@ MISSED, UNREACHED = withheld(faults.PodKill(POD)), withheld(faults.Delay(POD, 1)
 OUTAGE = record(traffic=down(range(9)))
 RESTARTED = evolve(OUTAGE, group="restart", is_preparation=True)
 DELETED = record(group="pod-kill", lost_pods=(POD,))
-STANDBY = ["ab !"] * 3
+STANDBY, RIGHT = ["ab !"] * 3, ["ab"] * 3
 
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
@@ -85,6 +85,24 @@ CASES = [
         (PLAN, record(writes=reads(*["abxx"] * 3))),
         (PLAN, record(writes=reads(*["abbx"] * 3))),
         "duplicate-writes",
+    ),
+    (
+        "stale-read",
+        (evolve(PLAN, limits=Limits(stale_s=2)), record(writes=reads(*RIGHT, during="a ab"))),
+        (evolve(PLAN, limits=Limits(stale_s=2)), record(writes=reads(*RIGHT, during="a a"))),
+        "stale-reads",
+    ),
+    (
+        "stale-read",
+        (PLAN, record(writes=reads(*RIGHT, during="ab a"))),
+        (PLAN, record(writes=reads(*["a"] * 5, during="ab a"))),
+        "lost-writes",
+    ),
+    (
+        "vanished-read",
+        (PLAN, record(writes=reads(*RIGHT, during="abx"))),
+        (evolve(PLAN, limits=Limits(stale_s=9)), record(writes=reads(*RIGHT, during="abx"))),
+        "vanished-reads",
     ),
     (
         "undecided-history",

@@ -37,9 +37,10 @@ class Copy:
 
     def wait_readable(self, descriptor: int) -> None:
         """Let an async client answer its server's pings until the next call."""
-        ready = self._loop.create_future()
-        self._loop.add_reader(descriptor, lambda: ready.done() or ready.set_result(None))
-        self._loop.run_until_complete(ready)
+        asyncio.set_event_loop(self._loop)
+        ready = asyncio.Event()
+        self._loop.add_reader(descriptor, ready.set)
+        self._loop.run_until_complete(ready.wait())
         self._loop.remove_reader(descriptor)
 
     def answer(self, name: str, argument: str | None, reload: bool) -> dict[str, Any]:

@@ -1,0 +1,63 @@
+"""A run's logs as its report shows them: with the faults among them, and names for addresses."""
+
+import re
+from bisect import bisect_left
+from collections.abc import Mapping
+from typing import Final
+
+from kube_actors.campaign.report import Log, LogLine
+from kube_actors.chaos.report.result import Result
+from kube_actors.serialization import printable
+
+HEADING: Final = "# The logs of a chaos run: "
+_LINES_MAX: Final = {True: 10_000, False: 500}
+"""How many lines the page has of a run that failed, and of one that passed."""
+_COLOURS: Final = re.compile(r"\x1b\[[0-9;]*[mK]")
+_ADDRESS: Final = re.compile(
+    r"(?<![0-9.])[0-9]{1,3}(?:\.[0-9]{1,3}){3}(?!\.?[0-9])|[0-9a-f]{4}(?::[0-9a-f]{0,4}){2,7}"
+)
+
+
+def _lines(result: Result) -> list[LogLine]:
+    lines = [LogLine(begin_s, "FAULT", text, "fault") for begin_s, _, text in result.injected]
+    lines += (
+        LogLine(end, "HEALED", text, "fault") for at, end, text in result.injected if end > at
+    )
+    lines += (LogLine(*line) for line in result.pod_logs)
+    lines += (
+        LogLine(gap.begin_s, gap.container, f"[{gap.lines:,} lines beyond the size limit]", "fault")
+        for gap in result.log_gaps
+    )
+    return sorted(lines, key=lambda line: line.at_s)
+
+
+def log_file(result: Result) -> str:
+    """Return all that was kept of a run's logs, with the programs' own addresses."""
+    names = (f"# {address} {name}\n" for address, name in sorted(result.addresses.items()))
+    lines = (
+        f"{line.at_s:8.2f} s  {line.source}  {printable(_COLOURS.sub('', line.text))}\n"
+        for line in _lines(result)
+    )
+    return "".join((f"{HEADING}{printable(result.name)}\n", *names, *lines))
+
+
+def log_block(result: Result, href: str) -> Log:
+    """Return the lines around the first fault, and the link to all of them."""
+    lines, count = _lines(result), _LINES_MAX[result.violation is not None]
+    fault_s = min((begin_s for begin_s, _, _ in result.injected), default=result.end_s)
+    anchor = bisect_left(lines, fault_s, key=lambda line: line.at_s)
+    first = max(min(anchor - count // 10, len(lines) - count), 0)
+    shown = [
+        line._replace(text=_named(_COLOURS.sub("", line.text), result.addresses))
+        for line in lines[first : first + count]
+    ]
+    return Log("Pod logs", shown, min(anchor - first, len(shown) - 1), len(lines), href)
+
+
+def _named(text: str, addresses: Mapping[str, str]) -> str:
+    def name(found: re.Match[str]) -> str:
+        if (owner := addresses.get(found[0])) is None:
+            return found[0]
+        return f"<{'service ' * owner.startswith('service/')}{owner.rpartition('/')[2]}>"
+
+    return _ADDRESS.sub(name, text)

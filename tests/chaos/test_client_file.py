@@ -1,0 +1,104 @@
+"""A client file is checked, loaded and called, plain or async, without a cluster."""
+
+import sys
+from contextlib import asynccontextmanager
+
+import anyio
+import pytest
+
+from kube_actors import chaos
+from kube_actors.chaos.run.clients import file_client
+from kube_actors.chaos.run.logs import Logs
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+READ, WRITE = "def read(): return []\n", "def write(value): pass\n"
+
+
+@pytest.fixture
+def load(tmp_path):
+    def read(source):
+        (tmp_path / "client.py").write_text(source, encoding="utf-8")
+        return chaos.read_client(tmp_path / "client.py")
+
+    return read
+
+
+@asynccontextmanager
+async def copy_of(file, logs=None):
+    async with anyio.create_task_group() as tasks:
+        yield file_client._Copy("client/1", file, (), tasks, logs or Logs())
+        tasks.cancel_scope.cancel()
+
+
+def test_settings_are_read_without_running_the_file(load):
+    file = load(f'#!{sys.executable}\nimport missing\nSETTLE = "30s"\nWATCH: int = 5\n')
+    assert (file.settle_s, file.watch_s, file.interpreter) == (30, 5, sys.executable)
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ("def write(", r"(?s)is not Python.*line 1"),
+        ("\nSETTLE = 2 * 60", r"client.py:2: SETTLE: expected a constant duration"),
+        ('WATCH = "soon"', r"client.py:1: WATCH: expected"),
+        ("#!/no/python", "client.py:1: there is no program /no/python"),
+    ],
+)
+def test_a_mistake_is_named_with_its_line(source, message, load):
+    with pytest.raises(ValueError, match=message):
+        load(source)
+
+
+async def test_a_copy_keeps_its_state_until_a_call_fails(load, tmp_path):
+    (tmp_path / "neighbour.py").write_text("PREFIX = b'got '", encoding="utf-8")
+    file = load("""
+import asyncio, neighbour
+async def connect():
+    global rows, loop
+    rows, loop = [], asyncio.get_running_loop()
+async def write(value):
+    print("writing", value)
+    assert asyncio.get_running_loop() is loop
+    rows.append(neighbour.PREFIX + value.encode("ascii"))
+async def read():
+    for row in rows:
+        yield row
+""")
+    async with copy_of(file, logs := Logs()) as copy:
+        assert await copy.call("write", "a", 60) == {}
+        assert await copy.call("read", None, 60) == {"values": ["got a"]}
+        rejection = await copy.call("write", "é", 60)
+        assert await copy.call("read", None, 60) == {"values": []}
+        assert await copy.call("read_member", "10.0.0.1", 60) == {"missing": True}
+    assert rejection.reason == "raised UnicodeEncodeError"
+    assert 'client.py", line 9, in write' in rejection.traceback
+    assert "driver.py" not in rejection.traceback
+    assert "writing a" in [text for _, _, text in logs.lines(0)]
+
+
+async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load):
+    file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
+    async with copy_of(file) as copy:
+        assert (await copy.call("write", "a", 60)).reason == "ended the client with code 3"
+        assert await copy.call("read", None, 60) == {"values": []}
+        assert (await copy.call("write", "", 0.01)).reason == "timed out"
+        assert await copy.call("read", None, 60) == {"values": []}
+
+
+@pytest.mark.parametrize(
+    ("source", "function", "message"),
+    [
+        (READ, "write", r"must define the function write\(value\)"),
+        (f"{READ}def write(): pass", "write", r"write\(\) must take one argument"),
+        (f"{READ}def write(value): yield", "write", "is a generator"),
+        (f"{READ}def write(value): stor(value)", "write", "(?s)line 2, in write.*NameError"),
+        ("import no_such_library", "read", "(?s)No module named.*Install it for"),
+        (f"{WRITE}def read(): pass", "read", r"read\(\) returned None"),
+        (f"{WRITE}def read(): return [('a',)]", "read", "return strings or bytes"),
+    ],
+)
+async def test_a_broken_file_is_an_error_and_no_unknown_outcome(source, function, message, load):
+    async with copy_of(load(source)) as copy:
+        with pytest.raises(chaos.BrokenClient, match=message):
+            await copy.call(function, "a" if function == "write" else None, 60)

@@ -1,0 +1,159 @@
+"""Groups of replicas are found from packets alone, and get the faults that break them."""
+
+from itertools import combinations, product
+from random import Random
+
+import pytest
+from attrs import evolve
+
+from kube_actors import chaos, faults
+from kube_actors.chaos.plan import Application, Limits, combination, find_groups, is_spent, sweep
+from kube_actors.chaos.plan import with_members as resolved
+from tests.chaos.judge.records import REQUESTS
+
+REAL = chaos.Plan([], real_time=True, requests=REQUESTS)
+POSSIBLE = {"partition", "pause"}
+
+
+def objects_of(kind="StatefulSet", **workloads):
+    """Return ready workloads from (replicas, image). Pod N is on node N."""
+    nodes = [{"kind": "Node", "metadata": {"name": f"n{number}"}} for number in range(7)]
+    found = {f"{kind.lower()}s": [], "pods": [], "nodes": nodes}
+    for name, (replicas, image) in workloads.items():
+        metadata = {"name": name, "namespace": "default", "uid": name, "labels": {"app": name}}
+        spec = {"containers": [{"name": "main", "image": image}]}
+        found[f"{kind.lower()}s"].append(
+            {"apiVersion": "apps/v1", "kind": kind, "metadata": metadata}
+            | {"spec": {"replicas": replicas, "template": {"metadata": metadata, "spec": spec}}}
+            | {"status": {"readyReplicas": replicas}}
+        )
+        for n in range(replicas):
+            own = {"name": f"{name}-{n}", "uid": f"{name}-{n}", "ownerReferences": [metadata]}
+            found["pods"].append(
+                {"apiVersion": "v1", "kind": "Pod", "metadata": metadata | own}
+                | {"spec": spec | {"nodeName": f"n{n}"}, "status": {}}
+            )
+    return found
+
+
+def application(**workloads):
+    return Application.of(objects_of(**workloads))
+
+
+def talk(pairs, count=1):
+    named = [[f"pod/default/{name}" for name in pair] for pair in pairs]
+    return {pair: count for one, other in named for pair in ((one, other), (other, one))}
+
+
+def pods(name, count):
+    return [f"{name}-{number}" for number in range(count)]
+
+
+def groups_of(app, packets):
+    found = find_groups(app, packets, packets)
+    return [" ".join(name.rpartition("/")[2] for name in group.workloads) for group in found]
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_primary_is_the_member_that_talks_to_all_others(seed):
+    members = pods("db", 5)
+    primary, forwarder = Random(seed).sample(members, 2)
+    packets = talk(combinations(members, 2)) | talk(((primary, m) for m in members), 10)
+    packets |= talk([(forwarder, primary)], 20) | talk([("web-0", forwarder)], 500)
+    del packets[f"pod/default/{primary}", f"pod/default/{primary}"]
+    (group,) = find_groups(application(db=(5, "db"), web=(1, "web")), packets, packets)
+    assert group.members[0] == f"pod/default/{primary}"
+
+
+def test_replicas_and_monitors_belong_to_a_group_and_clients_do_not():
+    app = application(main=(1, "db"), copy=(2, "db"), watch=(3, "watch"), proxy=(2, "proxy"))
+    store = [*pods("main", 1), *pods("copy", 2)]
+    packets = talk(product(pods("proxy", 2), store))
+    assert groups_of(app, packets) == []
+    packets |= talk(product(pods("main", 1), pods("copy", 2)))
+    assert groups_of(app, packets) == ["copy main"]
+    packets |= talk(combinations(pods("watch", 3), 2))
+    assert groups_of(app, packets | talk([("watch-0", "main-0")])) == ["watch", "copy main"]
+    assert groups_of(app, packets | talk(product(pods("watch", 3), store)))[-1] == "copy main watch"
+
+
+def group_of(size):
+    app = application(db=(size, "db"))
+    packets = talk((f"db-{size - 1}", name) for name in pods("db", size - 1))
+    return app, packets, find_groups(app, packets, packets)
+
+
+@pytest.mark.parametrize("size", [2, 3, 4, 5, 7])
+def test_only_faults_that_leave_a_majority_are_held_to_the_limits(size):
+    app, packets, groups = group_of(size)
+    experiments = [each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title]
+    assert len({each.title for each in experiments}) == len(experiments)
+    stopped = set()
+    for experiment in experiments[1:]:
+        (entry,) = experiment.schedule.entries
+        sides = [side.split(",") for side in resolved(entry.fault, app, packets).targets]
+        if entry.fault.name == "partition":
+            assert len(sides) == 2
+            assert set(sides[0]).isdisjoint(sides[1])
+            left = size - min(map(len, sides))
+            assert experiment.is_preparation == (2 * left <= size)
+        else:
+            count = len(sides[0])
+            stopped.add(count)
+            is_several_nodes = entry.fault.name == "kill" and count > 1
+            is_fatal = count > 1 and 2 * count >= size
+            assert experiment.is_preparation == (is_fatal or is_several_nodes)
+    assert stopped == {1, max((size - 1) // 2, 1), size // 2 + 1, size}
+
+
+def test_short_faults_that_lose_data_come_first_and_some_partitions_outlast_two_minutes():
+    app, _, groups = group_of(3)
+    experiments = sweep(REAL, app, (), POSSIBLE, 0, groups)
+    titles = [each.title for each in experiments]
+    assert titles[:2] == ["power cut of all nodes", "partition of the primary of db from its peers"]
+    entries = [each.schedule.entries[0] for each in experiments]
+    assert sum(e.fault.name == "partition" and e.for_s > 120 for e in entries) == 2
+    names = [entry.fault.name for entry in entries if (entry.for_s or 0) < 400]
+    assert max(names.index("container-exit"), names.index("pause")) < names.index("drain")
+
+
+@pytest.mark.parametrize("limits", [Limits(), Limits(outage_s=30)])
+def test_seeds_stop_a_majority_only_without_a_limit(limits):
+    app, _, groups = group_of(3)
+    plan = evolve(REAL, limits=limits)
+    schedules = [combination(plan, seed, app, 1, (), POSSIBLE, groups) for seed in range(30)]
+    aimed = [e for each in schedules for e in each.entries if "member" in str(e.fault)]
+    assert {entry.fault.name for entry in aimed} == {"partition", "pause", "kill", "container-exit"}
+    assert any("members 1-" in str(entry.fault) for entry in aimed) == (limits == Limits())
+    assert max(entry.end_s for entry in aimed) <= plan.duration_s
+
+
+def test_ranks_are_replaced_by_the_names_of_pods_or_nodes():
+    app, packets, _ = group_of(3)
+    sides = ["member 1 of statefulset/db", "members 2-3 of statefulset/default/db,pod/x"]
+    assert resolved(faults.Partition(sides), app, packets).targets == (
+        "pod/default/db-2",
+        "pod/default/db-0,pod/default/db-1,pod/x",
+    )
+    kill = faults.Kill("nodes of members 1-2 of statefulset/db")
+    assert resolved(kill, app, packets).targets == ("node/n0,node/n2",)
+    for text, message in [("member 4 of statefulset/db", "only"), ("member 1 of x/y", "choose")]:
+        with pytest.raises(faults.UnknownTarget, match=message):
+            resolved(faults.Pause(text), app, packets)
+    with pytest.raises(ValueError, match="upwards"):
+        faults.Pause("members 3-2 of statefulset/db")
+
+
+@pytest.mark.parametrize(
+    ("kind", "lasted_s", "ready", "expected"),
+    [
+        ("StatefulSet", 131, 2, True),
+        ("StatefulSet", 100, 2, False),
+        ("StatefulSet", 131, 1, False),
+        ("ReplicaSet", 131, 2, False),
+    ],
+)
+def test_a_kill_goes_on_while_a_pod_may_be_replaced(kind, lasted_s, ready, expected):
+    objects = objects_of(kind, db=(3, "db"))
+    objects[f"{kind.lower()}s"][0]["status"]["readyReplicas"] = ready
+    assert is_spent(faults.Kill("node/n0"), ["node/n0"], lasted_s, objects) == expected

@@ -1,0 +1,102 @@
+"""The report shows lost data first, and keeps the logs of a fault."""
+
+import re
+
+import anyio
+import pytest
+from attrs import evolve
+
+from kube_actors import chaos
+from kube_actors.chaos.record import Read, WriteHistory
+from kube_actors.chaos.run import logs
+from kube_actors.chaos.search import conclude
+from kube_actors.checkers import Write
+from tests.campaign.report.test_reports import in_chromium
+from tests.chaos.judge.records import PLAN, POD, WEB, reads, record
+
+LINES = tuple((at / 100, "web-0/main", f"line {at}") for at in range(-3000, 30_000))
+NASTY = "\x1b[31mlost 10.0.0.1:80\x1b[0m, not 10.0.0.11 </div><script>throw 1</script>"
+
+
+def report(tmp_path):
+    lines = (*LINES[:3200], (2, "web-0/main", NASTY), *LINES[3200:])
+    lossy = record(writes=reads(*["a"] * 5), pod_logs=lines, addresses={"10.0.0.1": POD})
+    results = [conclude(PLAN, record(seed=1, writes=reads(*["ab"] * 3))), conclude(PLAN, lossy)]
+    return chaos.write_report(results, {0: "again"}, tmp_path)
+
+
+def test_the_page_has_the_lines_at_the_fault_and_the_file_has_all(tmp_path):
+    page = report(tmp_path).read_text("utf-8")
+    assert "lost &lt;web-0&gt;:80, not 10.0.0.11 &lt;/div&gt;" in page
+    assert re.search(r'class="fault anchor"><time> +1.00 s</time> <b>FAULT', page)
+    assert ["line 0<" in page, "line 29999<" in page] == [True, False]
+    assert page.index("seed 0: failed") < page.index("seed 1: passed")
+    assert re.search(r'acknowledged writes</td><td class="cell down"><a href="#run-1">1 lost', page)
+    assert 'href="run-1.log"' in page
+    text = (tmp_path / "run-1.log").read_text("utf-8")
+    assert text.count("web-0/main  line") == len(LINES)
+    assert f"# 10.0.0.1 {POD}\n" in text
+    report(tmp_path)
+    assert [path.name for path in tmp_path.glob("*.log")] == ["run-1.log"]
+
+
+@pytest.mark.system("chromium")
+@pytest.mark.real_time
+def test_chromium_opens_a_log_at_the_fault_and_filters_it(tmp_path):
+    hand = """<script>
+    const box = document.querySelector(".lines"), input = document.querySelector(".logs input");
+    document.body.dataset.gap = Math.round(box.querySelector(".anchor").offsetTop - box.scrollTop);
+    input.value = "WEB-0 -line";
+    input.dispatchEvent(new Event("input"));
+    document.body.dataset.shown = box.querySelectorAll(":scope > div:not([hidden])").length;
+    </script></body>"""
+    path = report(tmp_path)
+    path.write_text(path.read_text("utf-8").replace("</body>", hand), encoding="utf-8")
+    assert 'data-gap="60" data-shown="3"' in in_chromium(path, tmp_path)
+
+
+@pytest.mark.anyio
+async def test_a_noisy_start_does_not_crowd_out_the_fault(monkeypatch):
+    monkeypatch.setattr(logs, "LOG_CHARACTERS_MAX", 1000)
+    kept = logs.Logs()
+    kept.add("id", "web", "start\n" * 1000)
+    kept.mark()
+    kept.add("id", "web", "the cause\n" + "noise\n" * 1000 + "the end\n")
+    texts = [text for _, _, text in kept.lines(anyio.current_time())]
+    assert ["the cause" in texts, texts[-1]] == [True, "the end"]
+    assert sum(gap.lines for gap in kept.gaps(0)) + len(texts) == 2002
+
+
+def history(count, kept, earlier=0, during=()):
+    writes = tuple(Write(f"v{number}", number, True) for number in range(count))
+
+    def read(numbers, time_s):
+        return Read("", time_s, time_s, frozenset((f"v{number}", 1) for number in numbers))
+
+    rounds = tuple((read(kept, count + 5 * number),) for number in range(5))
+    early = tuple(read(numbers, time_s) for time_s, numbers in during)
+    acknowledged_s = {write.value: write.sent_s for write in writes}
+    return WriteHistory(writes, (), rounds, early, acknowledged_s, earlier, WEB)
+
+
+@pytest.mark.parametrize(
+    ("found", "is_page"),
+    [
+        (history(130, range(100)), True),
+        (history(130, range(30, 130)), True),
+        (history(130, range(25), during=[(40, range(25))]), True),
+        (history(130, range(25)), False),
+        (history(130, [*range(50), *range(80, 130)]), False),
+        (history(130, range(120, 130), during=[(40, range(40))]), False),
+    ],
+)
+def test_a_loss_that_looks_like_a_full_page_says_so_and_still_fails(found, is_page):
+    violation = conclude(PLAN, record(writes=found)).violation
+    assert (violation.invariant, "full page" in violation.text) == ("lost-writes", is_page)
+
+
+def test_a_write_of_an_earlier_run_is_checked_again_but_counted_once():
+    whole = history(30, range(30), earlier=20)
+    assert conclude(PLAN, record(writes=whole)).writes == (10, 0, (), ())
+    damaged = evolve(whole, rounds=history(30, range(1, 30)).rounds)
+    assert conclude(PLAN, record(writes=damaged)).writes == (11, 0, whole.writes[:1], ())
