@@ -124,7 +124,7 @@ def test_seeds_stop_a_majority_only_without_a_limit(limits):
     schedules = [combination(plan, seed, app, 1, (), POSSIBLE, groups) for seed in range(30)]
     aimed = [e for each in schedules for e in each.entries if "member" in str(e.fault)]
     assert {entry.fault.name for entry in aimed} == {"partition", "pause", "kill", "container-exit"}
-    assert any("members 1-" in str(entry.fault) for entry in aimed) == (limits == Limits())
+    assert any("members 1-" in entry.fault.targets[0] for entry in aimed) == (limits == Limits())
     assert max(entry.end_s for entry in aimed) <= plan.duration_s
 
 

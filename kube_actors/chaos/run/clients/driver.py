@@ -136,6 +136,7 @@ def main(path: str) -> None:
     calls, replies = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
+    sys.stdout = sys.stderr = open(2, "w", 1, "utf-8", "backslashreplace")  # noqa: SIM115
     sys.argv = [path]
     sys.path.insert(0, os.path.dirname(path))
     copy = Copy(path)

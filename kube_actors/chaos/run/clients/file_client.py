@@ -47,7 +47,7 @@ class _Copy:
         self, name: str, file: ClientFile, prefix: Sequence[str], tasks: TaskGroup, logs: Logs
     ) -> None:
         self._name, self._file, self._tasks, self._logs = name, file, tasks, logs
-        self._command = [*prefix, file.interpreter, "-B", "-u", _DRIVER, str(file.path)]
+        self._command = [*prefix, file.interpreter, "-B", _DRIVER, str(file.path)]
         self._process: Process | None = None
         self._has_started = False
 
