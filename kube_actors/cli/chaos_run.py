@@ -5,7 +5,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Generator, Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from itertools import zip_longest
 from pathlib import Path
@@ -85,10 +85,12 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
             test.run(plan)
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
-    except (ChildProcessError, BrokenClient) as error:
-        raise SetUpError(str(error)) from None
+    except (ChildProcessError, BrokenClient, SetUpError) as error:
+        test.error = str(error)
+        raise SetUpError(test.error) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
-        raise click.UsageError(str(error)) from None
+        test.error = str(error)
+        raise click.UsageError(test.error) from None
     finally:
         test.write_report()
     sys.exit(0 if test.conclude() else 1)
@@ -102,7 +104,8 @@ class _Test:
         self.results: list[Result] = []
         self.replays: dict[str, str] = {}
         self.rows: list[Row] | None = None
-        self._is_complete = False
+        self.error = ""
+        self._is_complete = self._is_out_of_time = False
 
     def run(self, plan: "Plan") -> None:
         try:
@@ -162,6 +165,7 @@ class _Test:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)
         self._is_complete = not (is_cut or campaign.interrupted)
+        self._is_out_of_time = bool(is_cut) and not campaign.interrupted
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
         if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
@@ -265,7 +269,13 @@ class _Test:
         """Write the report of the runs so far, if one is wanted."""
         from kube_actors import chaos
 
-        if (directory := self._campaign.report) and (self.results or self._campaign.interrupted):
+        if (directory := self._campaign.report) is None:
+            return
+        # An earlier command's pass must not stand as the result of this one.
+        is_outdated = self.error and (directory / "junit.xml").is_file()
+        if not (self.results or self._campaign.interrupted or is_outdated):
+            return
+        with suppress(*() if self.results else (OSError,)):
             name = ", ".join(dict.fromkeys(map(_name_of, self._options["filename"])))
             page = chaos.write_report(
                 self.results,
@@ -274,6 +284,8 @@ class _Test:
                 self.rows,
                 name=name,
                 is_complete=self._is_complete,
+                is_out_of_time=self._is_out_of_time,
+                error=self.error,
             )
             echo(f"report: {page}")
 

@@ -6,13 +6,15 @@ import anyio
 import pytest
 from attrs import evolve
 
-from kube_actors import chaos
+from kube_actors import chaos, faults
 from kube_actors.chaos.record import Read, WriteHistory
+from kube_actors.chaos.report.causes.attribution import needed_faults
 from kube_actors.chaos.run import logs
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers import Write
 from tests.campaign.report.test_reports import in_chromium
-from tests.chaos.judge.records import PLAN, POD, WEB, reads, record
+from tests.chaos.judge.records import NODE, PLAN, POD, WEB, injected, reads, record
+from tests.chaos.test_verdict import chaos_run
 
 LINES = tuple((at / 100, "web-0/main", f"line {at}") for at in range(-3000, 30_000))
 NASTY = "\x1b[31mlost 10.0.0.1:80\x1b[0m, not 10.0.0.11 </div><script>throw 1</script>"
@@ -100,3 +102,35 @@ def test_a_write_of_an_earlier_run_is_checked_again_but_counted_once():
     assert conclude(PLAN, record(writes=whole)).writes == (10, 0, (), ())
     damaged = evolve(whole, rounds=history(30, range(1, 30)).rounds)
     assert conclude(PLAN, record(writes=damaged)).writes == (11, 0, whole.writes[:1], ())
+
+
+@pytest.mark.parametrize(
+    ("ending", "counts"),
+    [
+        ({}, 'failures="1" errors="0" skipped="0"'),
+        ({"is_out_of_time": True}, 'failures="0" errors="0" skipped="1"'),
+    ],
+)
+def test_junit_fails_for_an_interrupt_but_not_for_the_end_of_the_time(ending, counts, tmp_path):
+    chaos.write_report([conclude(PLAN, record())], {}, tmp_path, is_complete=False, **ending)
+    assert counts in (tmp_path / "junit.xml").read_text("utf-8")
+
+
+def test_an_error_replaces_the_pass_of_an_earlier_command(tmp_path):
+    chaos.write_report([conclude(PLAN, record())], {}, tmp_path)
+    (tmp_path / "app.yaml").write_text("kind: [", encoding="utf-8")
+    assert chaos_run(f"-f {tmp_path / 'app.yaml'} --report {tmp_path}").exit_code == 2
+    assert 'errors="1"' in (tmp_path / "junit.xml").read_text("utf-8")
+    assert "ended by an error" in (tmp_path / "report.html").read_text("utf-8")
+
+
+def test_a_limit_that_had_only_excluded_services_says_so():
+    result = conclude(PLAN, record(excluded=(WEB,)))
+    with pytest.raises(ValueError, match="--exclude"):
+        chaos.require_checked(chaos.Limits(outage_s=1), [result])
+
+
+def test_a_held_outage_beside_a_fault_of_another_node_is_attributed_once():
+    hit = injected(faults.Pause(NODE), 1, 9)
+    result = conclude(PLAN, record(injections=(hit,)))
+    assert needed_faults(result, (), 2, 5, was_held=True) == [hit.hit]

@@ -3,6 +3,7 @@
 import json
 import re
 
+import anyio
 import pytest
 from attrs import evolve
 
@@ -147,3 +148,20 @@ def test_a_finding_is_repeated_and_only_the_same_violation_counts(plan):
     repeating = evolve(plan(store), cluster={"images": {"web": serve}}, repeats=2)
     result = chaos.run_seed(repeating, 0, shrink=False)
     assert "recurred in 1 of 2 repeats" in chaos.finding_of(result, "").details
+
+
+@pytest.mark.parametrize(("crashes", "invariants"), [(1, []), (99, ["recovery"])])
+def test_a_server_that_keeps_crashing_after_the_faults_has_not_recovered(crashes, invariants, plan):
+    store, starts = Store(), []
+
+    async def serve(container):
+        starts.append(container)
+        with anyio.move_on_after(15 if 1 < len(starts) <= 1 + crashes else None):
+            await store.serve(container)
+        raise SystemExit(3)
+
+    fault = faults.Entry(1, faults.PodKill("pod[app=web]"))
+    changes = {"cluster": {"images": {"web": serve}}, "schedule": faults.Schedule([fault])}
+    result = chaos.run_once(evolve(plan(store), **changes), 0)
+    assert result.crashes
+    assert [each.invariant for each in result.violations] == invariants

@@ -68,12 +68,15 @@ def write_report(
     *,
     name: str = "",
     is_complete: bool = True,
+    is_out_of_time: bool = False,
+    error: str = "",
 ) -> Path:
     """Write ``report.html``, ``junit.xml``, each run's logs, and ``remedies.yaml`` if one helped.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
-    the verdict, if remedies were tried, and ``name`` the application's. Returns the path of the
-    HTML file. Raises OSError.
+    the verdict, if remedies were tried, and ``name`` the application's. A test that is not complete
+    fails in JUnit, unless it ``is_out_of_time``; ``error`` is what ended it. Returns the path of
+    the HTML file. Raises OSError.
     """
     rows = worst_rows(results) if rows is None else rows
     commands = {
@@ -104,16 +107,29 @@ def write_report(
                 Section(title, parts, anchors[result.name], not is_open, "failed" * bool(found))
             )
     verdict, is_green = headline(results, rows, is_complete=is_complete)
+    if error:
+        verdict, is_green = f"ended by an error; {verdict}", False
+        blocks.insert(0, Code(error, "The error"))
     passed = sum(result.violation is None for result in results)
     facts = {"runs that passed their checks": f"{passed} of {len(results)}"}
     title = f"Chaos run of {name}" if name else "Chaos run"
     report = Report(title, verdict, is_green, blocks, total_evidence(results), facts=facts)
-    if not is_complete:
-        cases.append(junit.Case("the remaining runs", "the test was stopped before its end"))
+    if error or not is_complete:
+        cases.append(_remaining_runs(error, is_out_of_time=is_out_of_time))
     page = report.write(directory, cases, "chaos run")
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
+
+
+def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
+    """Return a case that agrees with the command's exit code."""
+    name = "the remaining runs"
+    if error:
+        return junit.Case(name, error=error)
+    if is_out_of_time:
+        return junit.Case(name, skipped="--time ended the test")
+    return junit.Case(name, "the test was stopped before its end")
 
 
 def _gravity(result: Result) -> tuple[bool, bool]:

@@ -160,7 +160,9 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     lines = [str(dependency) for dependency in find_dependencies(results)]
     lines += _crash_lines(results)
     if audits := [result.writes for result in results if result.writes]:
-        lines.append(summarize_writes(audits))
+        unread = sum(bool(run.injected and not run.writes) for run in results)
+        rest = f"; not counting {unread} run{'s' * (unread != 1)} that ended before the final reads"
+        lines.append(summarize_writes(audits) + rest * bool(unread))
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads during the faults: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))

@@ -22,9 +22,10 @@ def timeline_of(result: Result) -> Timeline:
     for name, requests in result.requests.items():
         errors = [at_s for at_s, _, succeeded in requests if not succeeded]
         title = f"{name}: latency in ms; {len(errors)} of {len(requests)} requests failed (red)"
-        series.append(
-            Series(title, [(at_s, 1000 * took_s) for at_s, took_s, _ in requests], errors)
-        )
+        points = [(at_s, 1000 * took_s) for at_s, took_s, _ in requests]
+        if points and result.writes and name != "API":  # The load ends before the final reads.
+            points.append((points[-1][0] + 1, 0))
+        series.append(Series(title, points, errors))
     lanes = [*_write_lane(result), *list(_pod_lanes(result))[:_LANES_MAX]]
     begin_s = max(min((write.sent_s for write in result.sent), default=0), -_BEFORE_S_MAX)
     return Timeline(result.end_s, result.injected, series, lanes, min(begin_s, 0))

@@ -4,10 +4,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from kube_actors.api import SIMULATE_PREFIX, Object, annotation_problem
+from kube_actors.chaos.judge import LEFT_OUT
 from kube_actors.chaos.plan import Limits
 from kube_actors.chaos.report.result import Result
 from kube_actors.faults import CATALOGUE
 
+_NO_POD: Final = "the manifests have no running pod"
 _OF_SCRIPTS: Final = ("ready-s", "live-s", "stop-s", "run-s", "exit-code", "unhealthy-after-s")
 """The annotations that describe a program, which one that runs does not read."""
 
@@ -45,11 +47,13 @@ def unused_faults(wanted: Collection[str], results: Sequence[Result]) -> list[st
 def require_checked(limits: Limits, results: Sequence[Result]) -> None:
     """Raise ValueError if a limit had nothing to apply to, so that it could not have failed."""
     subjects = {name.partition("/")[0] for result in results for name in result.traffic}
+    is_excluding = any(each.exemption == LEFT_OUT for result in results for each in result.exempted)
     if limits.drain_s is not None and not any(result.holdups for result in results):
         raise ValueError("--max-drain checked nothing: no run had a drain")
     if limits.stale_s is not None and not any(result.reads for result in results):
         raise ValueError("--max-stale checked nothing: no read succeeded during a fault")
     if limits.outage_s is not None and not subjects:
-        raise ValueError("--max-outage checked nothing: the manifests have no running pod")
+        why = "all Services and pods are left out (see --exclude)" * is_excluding
+        raise ValueError(f"--max-outage checked nothing: {why or _NO_POD}")
     if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
         raise ValueError("--max-errors checked nothing: no Service answered before the faults")

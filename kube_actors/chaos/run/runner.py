@@ -338,6 +338,7 @@ class ChaosRun(ClusterRun[Record]):
     async def recover(self) -> None:
         """Wait for the rollouts that the faults began and until all is well, then read back."""
         plan, self._phase = self._plan, "recovery"
+        healed_s = anyio.current_time() - _TAIL_S
 
         async def unfinished() -> list[str]:
             names = rolling_workloads(self._mirror.objects())
@@ -347,9 +348,21 @@ class ChaosRun(ClusterRun[Record]):
             names = await settle(unfinished, timeout_s=plan.recover_s, stable_s=0)
             self._add(unfinished=tuple(names or ()))
         await self._settle(plan.expect)
+        crashes = await self._outlast_crashes(healed_s, 0)
         if self._writer:
             self._load.stop()
             self._add(writes=await self._writer.read_back(plan.read_timeout_s, self._reads_left_s))
+            await self._outlast_crashes(healed_s, crashes)
+
+    async def _outlast_crashes(self, healed_s: float, known: int) -> int:
+        """After a new crash, wait until all is well for longer than any crashed server had run.
+
+        Otherwise one that crashes a little after each start would seem to have recovered. Returns
+        the number of such crashes since the faults.
+        """
+        if len(lives_s := self._containers.lives_s(healed_s)) > known:
+            await self._settle(self._plan.expect, max(lives_s) + _STABLE_S)
+        return len(self._containers.lives_s(healed_s))
 
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry, and record it if the injector rejects it."""
@@ -442,12 +455,12 @@ class ChaosRun(ClusterRun[Record]):
         if "pods" in plurals:
             self._containers.follow(self._mirror.objects())
 
-    async def _settle(self, checks: Sequence[Check]) -> None:
+    async def _settle(self, checks: Sequence[Check], stable_s: float = _STABLE_S) -> None:
         async def problem() -> tuple[Problem, str] | None:
             return self._problem(checks)
 
         timeout_s = self._plan.recover_s
-        if found := await settle(problem, timeout_s=timeout_s, stable_s=_STABLE_S):
+        if found := await settle(problem, timeout_s=timeout_s, stable_s=stable_s):
             obj = found[1] or offender(checks, self._mirror.objects())
             self._stop_for(found[0], obj, timeout_s)
             await anyio.sleep_forever()

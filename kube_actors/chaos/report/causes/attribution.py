@@ -40,7 +40,8 @@ def needed_faults(
         is_recent = last and not (last[0].fault.spec.lasting or active)
         found = last if is_recent else active or sorted(earlier, key=lambda hit: hit.end_s)[-1:]
     if was_held:
-        found += (hit for hit in active if any(t.startswith(_CLUSTER_TARGETS) for t in hit.targets))
+        elsewhere = (h for h in active if any(t.startswith(_CLUSTER_TARGETS) for t in h.targets))
+        found = [*found, *elsewhere]
     return [hit for hit in earlier if hit in found]
 
 

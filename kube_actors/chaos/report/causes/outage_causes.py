@@ -81,7 +81,8 @@ class Incident:
         self.selects_one = traffic.endpoints == 1 < self.replicas
         self.is_outage = traffic.outage_s > (0 if has_gap or self.selects_one else _OUTAGE_MIN_S)
         reasons = traffic.outage_reasons if self.is_outage else traffic.reasons
-        self.reason, self.count = reasons.most_common(1)[0]
+        self.reason = reasons.most_common(1)[0][0]
+        self.count = traffic.reasons[self.reason] or reasons[self.reason]
         span: tuple[float, float] = (min(traffic.failures), max(traffic.failures) + 1)
         self.span = traffic.worst if self.is_outage else span
         held = obstacles_of(result.signals, app, self.names, *self.span)

@@ -1,0 +1,103 @@
+"""CPU time until the default ``chaos run`` has printed the three bugs of examples/orders.
+
+    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY]
+
+The time is that of the command and of all its processes, pods and tracer included. A bug counts as
+printed with the first finding that only it explains: writes that are lost when PostgreSQL alone is
+hit, writes that are lost when the worker alone is hit, and writes that are applied twice.
+With --against, another checkout makes its default campaign at the same time, so that both meet the
+same load. It exits with 1 if a bug is not found.
+"""
+
+import argparse
+import ctypes
+import os
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+from benchmarks.harness.report import Row, publish
+from kube_actors.host import skipping_obstacle
+
+ROOT = Path(__file__).parents[2]
+COMMAND = "chaos run -f deploy/ --images images.yaml --requests requests.yaml"
+BUGS = {
+    "unlogged tables": re.compile(r"pod/default/postgres.*: FAILED\n.*lost-writes", re.DOTALL),
+    "early acknowledgement": re.compile(r"pod/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
+    "repeated insert": re.compile(r": FAILED\n.*applied twice", re.DOTALL),
+}
+SET_CHILD_SUBREAPER = 36
+
+
+def tree_cpu_s(root: int) -> float:
+    """Add up the CPU time of a process, of its descendants, and of those that they have reaped."""
+    parents, ticks = {}, {}
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        with suppress(OSError):
+            fields = path.read_text().rpartition(")")[2].split()
+            parents[int(path.parent.name)] = int(fields[1])
+            ticks[int(path.parent.name)] = sum(map(int, fields[11:15]))
+    tree = {root}
+    while more := {pid for pid, parent in parents.items() if parent in tree} - tree:
+        tree |= more
+    return sum(ticks.get(pid, 0) for pid in tree) / os.sysconf("SC_CLK_TCK")
+
+
+def campaign(checkout: Path, flags: list[str]) -> dict[str, float]:
+    """Return the CPU seconds at which each bug was printed, and those of the whole command."""
+    found: dict[str, float] = {}
+    with subprocess.Popen(
+        [sys.executable, "-m", "kube_actors", *COMMAND.split(), *flags],
+        cwd=checkout / "examples" / "orders",
+        env=os.environ | {"PYTHONPATH": str(checkout), "PYTHONUNBUFFERED": "1"},
+        stdout=subprocess.PIPE,
+        text=True,
+        # Orphans stay in the tree.
+        preexec_fn=lambda: ctypes.CDLL(None).prctl(SET_CHILD_SUBREAPER, 1),
+    ) as process:
+        assert process.stdout is not None
+        run = ""
+        for line in process.stdout:
+            cpu_s = found["whole campaign"] = tree_cpu_s(process.pid)
+            print(f"{checkout.name} {cpu_s:5.0f} s  {line}", end="", file=sys.stderr)
+            run = line if re.search(r": (FAILED|recovered|passed)", line) else run + line
+            for name, pattern in BUGS.items():
+                if not run.startswith("seed") and pattern.search(run):
+                    found.setdefault(name, cpu_s)
+    if process.returncode not in (0, 1):
+        sys.exit(f"the command of {checkout} exited with {process.returncode}")
+    return found
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--against", type=Path, metavar="DIRECTORY")
+    parser.add_argument("--smoke", action="store_true", help="only the run without a fault")
+    parser.add_argument("--json", action="store_true")
+    given = parser.parse_args()
+    if given.smoke:
+        rows = [Row("this process", tree_cpu_s(os.getpid()), "CPU s")]
+        publish("simulation_time_to_findings", "nothing", rows, as_json=given.json)
+        return
+    if obstacle := skipping_obstacle():
+        sys.exit(f"this machine cannot skip time: {obstacle}")
+    checkouts = [ROOT, *([given.against.absolute()] if given.against else [])]
+    with ThreadPoolExecutor() as pool:
+        ours, *others = pool.map(lambda checkout: campaign(checkout, []), checkouts)
+    if missed := BUGS.keys() - ours.keys():
+        sys.exit(f"not found: {', '.join(sorted(missed))}")
+    ours["all three bugs"] = max(ours[name] for name in BUGS)
+    rows = [Row(name, cpu_s, "CPU s") for name, cpu_s in ours.items()]
+    for other in others:
+        whole_s = other["whole campaign"]
+        rows.append(Row("the other checkout's whole campaign", whole_s, "CPU s"))
+        names = ("all three bugs", "whole campaign")
+        rows += (Row(f"{name}, as a share of that", ours[name] / whole_s, "×") for name in names)
+    publish("simulation_time_to_findings", COMMAND, rows, as_json=given.json)
+
+
+if __name__ == "__main__":
+    main()
