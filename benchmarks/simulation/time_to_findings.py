@@ -10,7 +10,6 @@ same load. It exits with 1 if a bug is not found.
 """
 
 import argparse
-import ctypes
 import os
 import re
 import subprocess
@@ -24,12 +23,18 @@ from kube_actors.host import skipping_obstacle
 
 ROOT = Path(__file__).parents[2]
 COMMAND = "chaos run -f deploy/ --images images.yaml --requests requests.yaml"
+SMOKE_FLAGS = ["--masters=1", "--nodes=1", "--fault=container-exit", "--sweep-only", "--time=1s"]
 BUGS = {
     "unlogged tables": re.compile(r"pod/default/postgres.*: FAILED\n.*lost-writes", re.DOTALL),
     "early acknowledgement": re.compile(r"pod/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
     "repeated insert": re.compile(r": FAILED\n.*applied twice", re.DOTALL),
 }
-SET_CHILD_SUBREAPER = 36
+# Orphans then stay in the command's tree.
+AS_SUBREAPER = """
+import ctypes, runpy
+ctypes.CDLL(None).prctl(36, 1)
+runpy.run_module("kube_actors", run_name="__main__")
+"""
 
 
 def tree_cpu_s(root: int) -> float:
@@ -50,13 +55,11 @@ def campaign(checkout: Path, flags: list[str]) -> dict[str, float]:
     """Return the CPU seconds at which each bug was printed, and those of the whole command."""
     found: dict[str, float] = {}
     with subprocess.Popen(
-        [sys.executable, "-m", "kube_actors", *COMMAND.split(), *flags],
+        [sys.executable, "-c", AS_SUBREAPER, *COMMAND.split(), *flags],
         cwd=checkout / "examples" / "orders",
         env=os.environ | {"PYTHONPATH": str(checkout), "PYTHONUNBUFFERED": "1"},
         stdout=subprocess.PIPE,
         text=True,
-        # Orphans stay in the tree.
-        preexec_fn=lambda: ctypes.CDLL(None).prctl(SET_CHILD_SUBREAPER, 1),
     ) as process:
         assert process.stdout is not None
         run = ""
@@ -75,15 +78,15 @@ def campaign(checkout: Path, flags: list[str]) -> dict[str, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--against", type=Path, metavar="DIRECTORY")
-    parser.add_argument("--smoke", action="store_true", help="only the run without a fault")
+    parser.add_argument("--smoke", action="store_true", help="only the first fault")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
-    if given.smoke:
-        rows = [Row("this process", tree_cpu_s(os.getpid()), "CPU s")]
-        publish("simulation_time_to_findings", "nothing", rows, as_json=given.json)
-        return
     if obstacle := skipping_obstacle():
         sys.exit(f"this machine cannot skip time: {obstacle}")
+    if given.smoke:
+        rows = [Row(name, cpu_s, "CPU s") for name, cpu_s in campaign(ROOT, SMOKE_FLAGS).items()]
+        publish("simulation_time_to_findings", "one fault", rows, as_json=given.json)
+        return
     checkouts = [ROOT, *([given.against.absolute()] if given.against else [])]
     with ThreadPoolExecutor() as pool:
         ours, *others = pool.map(lambda checkout: campaign(checkout, []), checkouts)

@@ -1,6 +1,7 @@
 """Starts and connects the parts of a one-process cluster, and ends them in the right order."""
 
 import os
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import (
     AbstractContextManager,
@@ -366,6 +367,10 @@ class Assembly(Lifecycle):
     def scripted_refusals(self) -> "list[Refusal]":
         """Return the ports of scripted containers to which a program has tried to connect."""
         return list(self._programs.refusals.found.values()) if self._programs else []
+
+    def simulated_packets(self) -> Counter[tuple[str, str]]:
+        """Return the packets that programs have sent so far, by source and destination address."""
+        return self._programs.packets.copy() if self._programs else Counter()
 
     @cached_property
     def _shutdown(self) -> ShutdownRecord:

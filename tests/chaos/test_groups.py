@@ -1,5 +1,6 @@
 """Groups of replicas are found from packets alone, and get the faults that break them."""
 
+from contextlib import closing, suppress
 from itertools import combinations, product
 from random import Random
 
@@ -10,6 +11,7 @@ from kube_actors import chaos, faults
 from kube_actors.chaos.plan import Application, Limits, combination, find_groups, is_spent, sweep
 from kube_actors.chaos.plan import with_members as resolved
 from tests.chaos.judge.records import REQUESTS
+from tests.chaos.test_verdict import app as manifests_of
 
 REAL = chaos.Plan([], real_time=True, requests=REQUESTS)
 POSSIBLE = {"partition", "pause"}
@@ -157,3 +159,48 @@ def test_a_kill_goes_on_while_a_pod_may_be_replaced(kind, lasted_s, ready, expec
     objects = objects_of(kind, db=(3, "db"))
     objects[f"{kind.lower()}s"][0]["status"]["readyReplicas"] = ready
     assert is_spent(faults.Kill("node/n0"), ["node/n0"], lasted_s, objects) == expected
+
+
+@pytest.mark.parametrize(("is_safe", "invariants"), [(True, set()), (False, {"lost-writes"})])
+def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
+    rows = {}
+
+    async def serve(container):
+        async def ask(peer, value):
+            with suppress(OSError):
+                url = f"http://{peer}.peers/"
+                return (await container.http.request("PUT", url, body=value, timeout_s=0.5)).body
+
+        async def answer(scope, receive, send):
+            if scope["type"] != "http":
+                return
+            value, status = (await receive())["body"], 200
+            if scope["method"] == "PUT":
+                body = rows[id(container)] = rows.get(id(container), b"") + value
+            else:
+                got = [await ask(peer, value) for peer in ("db-0", "db-2")]
+                status, body = 503 if is_safe and None in got else 200, got[0] or b""
+            await send({"type": "http.response.start", "status": status})
+            await send({"type": "http.response.body", "body": body})
+
+        await container.serve(answer, 80)
+
+    store, service = manifests_of("db", 3, "StatefulSet", serviceName="peers")
+    peers = service | {
+        "metadata": {"name": "peers"},
+        "spec": service["spec"] | {"clusterIP": "None"},
+    }
+    service["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "db-1"}
+    text = (
+        "{write: {url: 'http://db/', body: $VALUE}, read: {url: 'http://db/'}, settle: 5, watch: 0}"
+    )
+    (tmp_path / "requests.yaml").write_text(text, encoding="utf-8")
+    requests = chaos.read_requests(tmp_path / "requests.yaml")
+    plan = chaos.Plan([store, service, peers], masters=1, nodes=1, rate=0.2, requests=requests)
+    runs = chaos.run_sweep(evolve(plan, cluster={"images": {"db": serve}}), 0)
+    with closing(runs):
+        assert (baseline := next(runs)).violation is None
+        split = next(runs)
+    assert baseline.groups[0].members[0] == "pod/default/db-1"
+    assert split.name == "partition of the primary of db from its peers"
+    assert {each.invariant for each in split.violations} == invariants

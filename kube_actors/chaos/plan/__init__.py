@@ -28,10 +28,9 @@ from kube_actors.chaos.plan.application import (
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import read_client
+from kube_actors.chaos.plan.experiment import Experiment, is_wanted
 from kube_actors.chaos.plan.experiments import (
-    Experiment,
     combination,
-    is_wanted,
     kill_duration_s,
     sweep,
 )

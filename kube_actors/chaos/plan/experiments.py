@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from itertools import count
 from random import Random
-from typing import Final, NamedTuple
+from typing import Final
 
 from kube_actors import faults
 from kube_actors.chaos.plan.application import (
@@ -15,7 +15,8 @@ from kube_actors.chaos.plan.application import (
     name_of,
     state_of,
 )
-from kube_actors.chaos.plan.group_faults import POWER_CUT_S, GroupFault, group_faults
+from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
+from kube_actors.chaos.plan.group_faults import group_entries, group_experiments
 from kube_actors.chaos.plan.groups import Group
 from kube_actors.chaos.plan.plan import Plan
 from kube_actors.chaos.plan.series import urgency
@@ -28,32 +29,14 @@ _DRAIN_S: Final = 120.0
 _PROGRAM_S: Final = (40.0, 40.0, 61.0)
 """The durations of faults in a pod, in turn. All outlast a timeout of 30 s, and some one of 60."""
 _REAL_PROGRAM_S: Final = (31.0, 31.0, 31.0, 31.0, 61.0)
-_JITTER_S: Final = 2.0
 _NODES_LOST_S: Final = 60.0
 """Long enough for the cluster to notice that the nodes are gone."""
 _MASTERS_DOWN_S: Final = 5.0
 _MEMBERS_MAX: Final = 5
 _STORE_S: Final = 30.0
 _PAST_LIMIT_S: Final = 10.0
+_SIMULATED: Final = ("partition", "pause")
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
-
-
-class Experiment(NamedTuple):
-    """A run of the sweep. Those of one ``group`` differ only in which nodes they hit.
-
-    One that ``is_preparation`` leaves too few pods for any system to serve, or only moves them. It
-    is judged by its data and its recovery. ``title`` names it, if its faults do not read well.
-    """
-
-    group: str
-    schedule: Schedule
-    is_preparation: bool = False
-    title: str = ""
-
-
-def is_wanted(name: str, wanted: Collection[str]) -> bool:
-    """Check whether a fault is among the ``wanted`` names and groups; all are if there is none."""
-    return not wanted or name in wanted or CATALOGUE[name].group in wanted
 
 
 def _zones(app: Application) -> list[str]:
@@ -124,15 +107,9 @@ def _store_faults(protocol: type[Node]) -> Iterator[Fault]:
         yield faults.Kill("master/*")
 
 
-def _jitter(base_s: float, random: Random, range_s: float = _JITTER_S) -> float:
-    """Add a random time with a fraction, or a fault would meet timers in the same phase."""
-    time_s = round(base_s + random.uniform(0, range_s), 2)
-    return time_s if time_s % 1 else time_s + 0.01
-
-
 def kill_duration_s(plan: Plan, random: Random) -> float:
     """Return for how long to kill a node. A fault must outlast a limit, to be able to exceed it."""
-    return _jitter(max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S), random, 1)
+    return jitter(max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S), random, 1)
 
 
 def sweep(
@@ -145,7 +122,7 @@ def sweep(
 ) -> list[Experiment]:
     """Return one experiment for each node, zone, drain, rollout and workload, and the restarts.
 
-    Real pods also get the faults of their ``groups``, and the short and dangerous ones first.
+    The faults of the ``groups`` come first; with real pods, the short and dangerous ones do.
     """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
@@ -156,10 +133,10 @@ def sweep(
         if protocol := _protocol_of(plan):
             for fault in _store_faults(protocol):
                 if _is_tolerated(protocol, fault.name):
-                    yield str(fault), fault, _jitter(_STORE_S, random, 1)
+                    yield str(fault), fault, jitter(_STORE_S, random, 1)
         for group, targets in (("node", app.hosts), ("zone", _zones(app))):
             yield from ((group, faults.Kill(t), kill_duration_s(plan, random)) for t in targets)
-        yield from (("drain", faults.Drain(n), _jitter(drain_s, random, 1)) for n in app.hosts)
+        yield from (("drain", faults.Drain(n), jitter(drain_s, random, 1)) for n in app.hosts)
         for name, workload in app.workloads.items():
             if can_roll(workload.object):
                 yield f"rollout {name}", faults.RolloutRestart(name), None
@@ -169,59 +146,26 @@ def sweep(
             real = _real_pod_faults(workload, real_pod_faults, groups)
             for fault in real if plan.real_time else _program_faults(workload, app):
                 for_s = (
-                    _jitter(durations[next(turns) % len(durations)], random)
+                    jitter(durations[next(turns) % len(durations)], random)
                     if fault.spec.lasting
                     else None
                 )
                 yield f"{fault.name} {name}", fault, for_s
 
     found = [
-        Experiment(group, Schedule([Entry(_jitter(0.5, random, 1), fault, for_s)]))
+        Experiment(group, Schedule([Entry(jitter(0.5, random, 1), fault, for_s)]))
         for group, fault, for_s in candidates()
     ]
-    found += _restarts(plan, app, _jitter(0.5, random, 1))
+    found += _restarts(plan, app, jitter(0.5, random, 1))
+    possible = real_pod_faults if plan.real_time else _SIMULATED
+    found[:0] = group_experiments(plan, app, groups, possible, random)
     if plan.real_time:
-        found[:0] = _replication_experiments(plan, app, groups, real_pod_faults, random)
         found.sort(key=lambda experiment: urgency(experiment.schedule.entries[0]))
     return [
         experiment
         for experiment in found
         if all(is_wanted(entry.fault.name, plan.faults) for entry in experiment.schedule.entries)
     ]
-
-
-def _replication_experiments(
-    plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
-) -> Iterator[Experiment]:
-    """Yield a power cut of all nodes if there is data to lose, and the faults of each group."""
-    chosen = [(each, group) for group in groups for each in _group_faults(group, groups, possible)]
-    if plan.write_check and app.hosts:
-        everything = GroupFault("power cut of all nodes", faults.Kill("node/*"), POWER_CUT_S, False)
-        chosen.insert(0, (everything, Group((), ())))
-    for each, group in chosen:
-        workloads = [app.workloads[name] for name in group.workloads]
-        is_crashed_by_name = workloads and all(w.kind == "StatefulSet" for w in workloads)
-        if each.fault.name == "container-exit" and each.stopped == 1 and is_crashed_by_name:
-            continue
-        hosts = {state_of(pod).node for workload in workloads for pod in workload.pods}
-        is_everything = each.stopped == len(group.members) and hosts == set(app.hosts)
-        if each.fault.name == "kill" and is_everything and plan.write_check:
-            continue
-        entry = Entry(
-            _jitter(0.5, random, 1), each.fault, each.for_s and _jitter(each.for_s, random)
-        )
-        yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
-
-
-def _group_faults(
-    group: Group, groups: Sequence[Group], possible: Collection[str]
-) -> Iterator[GroupFault]:
-    """Yield those that reach the pods; only partitions if a part of the group is one itself."""
-    has_parts = any(set(other.workloads) < set(group.workloads) for other in groups)
-    for each in group_faults(group):
-        name = each.fault.name
-        if name in ("kill", "container-exit", *possible) and (name == "partition" or not has_parts):
-            yield each
 
 
 def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
@@ -362,25 +306,8 @@ def combination(
         fault, at_s = aimed[name](), round(random.uniform(0, 0.8 * duration_s), 2)
         for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
         entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
-    return Schedule([*entries, *_aimed_at_groups(plan, seed, groups, real_pod_faults)])
-
-
-def _aimed_at_groups(
-    plan: Plan, seed: int, groups: Sequence[Group], possible: Collection[str]
-) -> Iterator[Entry]:
-    """Yield two faults of each group. Under a limit, only such as a system can serve through."""
-    random = Random(f"{seed}/groups")
-    is_limited = bool(plan.limits.on_requests or plan.always)
-    for group in groups:
-        found = [
-            each
-            for each in _group_faults(group, groups, possible)
-            if is_wanted(each.fault.name, plan.faults) and (each.is_servable or not is_limited)
-        ]
-        for each in random.sample(found, min(2, len(found))):
-            for_s = each.for_s and round(min(each.for_s, 0.9 * plan.duration_s), 2)
-            at_s = round(random.uniform(0, 0.9 * plan.duration_s - (for_s or 0) + 0.01), 2)
-            yield Entry(at_s, each.fault, for_s)
+    possible = real_pod_faults if plan.real_time else _SIMULATED
+    return Schedule([*entries, *group_entries(plan, seed, groups, possible)])
 
 
 def _require_known(wanted: Collection[str], possible: list[str]) -> None:

@@ -4,14 +4,18 @@ The targets and the shapes of partitions are Jepsen's. Whoever is not in the gro
 client, still reaches both sides of a partition.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
+from random import Random
 from typing import Final, NamedTuple
 
 from kube_actors import faults
+from kube_actors.chaos.plan.application import Application, state_of
+from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
 from kube_actors.chaos.plan.groups import Group
-from kube_actors.faults import Fault
+from kube_actors.chaos.plan.plan import Plan
+from kube_actors.faults import Entry, Fault, Schedule
 
-POWER_CUT_S: Final = 5.0
+_POWER_CUT_S: Final = 5.0
 _FAILOVER_S: Final = 45.0
 """Outlasts a timeout of 30 s and the election after it."""
 _BRIDGE_S: Final = 61.0
@@ -32,7 +36,7 @@ class GroupFault(NamedTuple):
     stopped: int = 0
 
 
-def group_faults(group: Group) -> list[GroupFault]:
+def _all_faults(group: Group) -> list[GroupFault]:
     """Return the partitions between a group's members, and crashes, power cuts and pauses."""
     name = " and ".join(workload.rpartition("/")[2] for workload in group.workloads)
     found = [*_partitions(group, name)]
@@ -44,7 +48,7 @@ def group_faults(group: Group) -> list[GroupFault]:
         # Several nodes may well have further members.
         kinds: list[tuple[str, Fault, float | None, bool]] = [
             ("crash", faults.ContainerExit(target, 137), None, is_minority),
-            ("power cut", faults.Kill(nodes), POWER_CUT_S, count == 1),
+            ("power cut", faults.Kill(nodes), _POWER_CUT_S, count == 1),
             ("pause", faults.Pause(target), _FAILOVER_S, is_minority),
         ]
         found += (
@@ -84,3 +88,58 @@ def _partitions(group: Group, name: str) -> Iterator[GroupFault]:
         yield GroupFault(f"partition of {name} into halves", halves, _LONG_S, size % 2 == 1)
     one_way = faults.Partition(primary, one_way=True)
     yield GroupFault(f"one-way partition of the primary of {name}", one_way, _FAILOVER_S, size > 2)
+
+
+def group_experiments(
+    plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
+) -> Iterator[Experiment]:
+    """Yield a power cut of all nodes if there is data to lose, and the faults of each group."""
+    chosen = [(each, group) for group in groups for each in _possible(group, groups, possible)]
+    cuts_all = bool(plan.write_check and plan.real_time and app.hosts)
+    if cuts_all:
+        everything = GroupFault(
+            "power cut of all nodes", faults.Kill("node/*"), _POWER_CUT_S, False
+        )
+        chosen.insert(0, (everything, Group((), ())))
+    for each, group in chosen:
+        workloads = [app.workloads[name] for name in group.workloads]
+        is_crashed_by_name = plan.real_time and all(w.kind == "StatefulSet" for w in workloads)
+        if each.fault.name == "container-exit" and each.stopped == 1 and is_crashed_by_name:
+            continue
+        hosts = {state_of(pod).node for workload in workloads for pod in workload.pods}
+        is_everything = each.stopped == len(group.members) and hosts == set(app.hosts)
+        if each.fault.name == "kill" and is_everything and cuts_all:
+            continue
+        entry = Entry(jitter(0.5, random, 1), each.fault, each.for_s and jitter(each.for_s, random))
+        yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
+
+
+def _possible(
+    group: Group, groups: Sequence[Group], possible: Collection[str]
+) -> Iterator[GroupFault]:
+    """Yield those that reach the pods. A union gets only partitions, unless it is one store."""
+    has_parts = any(set(other.workloads) < set(group.workloads) for other in groups)
+    is_stateful = all(name.startswith("statefulset/") for name in group.workloads)
+    is_store = len(group.workloads) == 1 or (is_stateful and not has_parts)
+    for each in _all_faults(group):
+        name = each.fault.name
+        if name in ("kill", "container-exit", *possible) and (name == "partition" or is_store):
+            yield each
+
+
+def group_entries(
+    plan: Plan, seed: int, groups: Sequence[Group], possible: Collection[str]
+) -> Iterator[Entry]:
+    """Yield two faults of each group. Under a limit, only such as a system can serve through."""
+    random = Random(f"{seed}/groups")
+    is_limited = bool(plan.limits.on_requests or plan.always)
+    for group in groups:
+        found = [
+            each
+            for each in _possible(group, groups, possible)
+            if is_wanted(each.fault.name, plan.faults) and (each.is_servable or not is_limited)
+        ]
+        for each in random.sample(found, min(2, len(found))):
+            for_s = each.for_s and round(min(each.for_s, 0.9 * plan.duration_s), 2)
+            at_s = round(random.uniform(0, 0.9 * plan.duration_s - (for_s or 0) + 0.01), 2)
+            yield Entry(at_s, each.fault, for_s)

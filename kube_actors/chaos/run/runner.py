@@ -20,6 +20,7 @@ from kube_actors.chaos.plan import (
     Application,
     ClientFile,
     Experiment,
+    Group,
     Objects,
     Plan,
     WriteCheck,
@@ -206,9 +207,9 @@ class ChaosRun(ClusterRun[Record]):
             self._notes += spared_volumes(app, objects, no_disks)
         if nodes and plan.skip_idle:
             await self.tasks.start(write_back, cluster)
-        await self._survey.finish_start()
         if plan.write_check:
             await self._begin_writes(plan.write_check)
+        await self._survey.finish_start()
         await self._prepare_faults()
         if self._writer and plan.client:
             self._load.add_client(
@@ -284,9 +285,16 @@ class ChaosRun(ClusterRun[Record]):
     async def _prepare_faults(self) -> None:
         """Find the groups of pods and their primaries. The run's clock starts again after this."""
         writer, survey = self._writer, self._survey
-        await survey.measure(writer and writer.burst)
         app = self._record.application
-        self._add(groups=find_groups(app, survey.ever, survey.lately))
+
+        def groups() -> tuple[Group, ...]:
+            found = find_groups(app, survey.ever, survey.lately)
+            # The Python programs of one application often share an image, without being replicas.
+            return tuple(g for g in found if self._plan.real_time or len(g.workloads) == 1)
+
+        if groups() or (writer and self._plan.real_time):
+            await survey.measure(writer and writer.burst)
+        self._add(groups=groups())
         if writer:
             if self._plan.client and not self._load.has_targets:
                 writer.subject = survey.written_to(app)

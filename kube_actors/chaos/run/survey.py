@@ -1,4 +1,4 @@
-"""Counts the packets between real pods, which show who replicates to whom."""
+"""Counts the packets between pods, which show who replicates to whom."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -17,7 +17,7 @@ _ECHO_S: Final = 0.2
 
 
 class Survey:
-    """Measures while no fault is active. Without the namespace network, it sees no packets.
+    """Measures while no fault is active. It sees no packets on the loopback network.
 
     Attributes:
         ever: The packets of the start and of every ``measure``.
@@ -26,29 +26,29 @@ class Survey:
 
     def __init__(self, cluster: Cluster, objects: Callable[[], Objects]) -> None:
         self._nodes, self._objects = list(cluster.wiring.nodes.values()), objects
+        self._simulated, self._counted = cluster.simulated_packets, Counter[tuple[str, str]]()
         self.ever = Counter[tuple[str, str]]()
         self.lately: Packets = {}
 
     async def start(self) -> None:
-        """Begin to count, before the pods start."""
+        """Begin to count from zero. The first call must precede the pods."""
+        self._counted = self._simulated()
         await start_counting(self._nodes)
 
     async def finish_start(self) -> None:
         """Note who has talked to whom since ``start``."""
-        await self._collect()
+        self.lately = await self._collect()
 
     async def measure(self, burst: Callable[[], Awaitable[None]] | None) -> None:
         """Count the packets of a burst of writes or, without one, of a few quiet seconds."""
-        if not (self._nodes and (burst or any(all(pair) for pair in self.ever))):
-            return
-        await start_counting(self._nodes)
+        await self.start()
         if burst:
             await burst()
         await anyio.sleep(_ECHO_S if burst else _QUIET_S)
         self.lately = await self._collect()
 
     async def _collect(self) -> Packets:
-        counts = await stop_counting(self._nodes)
+        counts = await stop_counting(self._nodes) + (self._simulated() - self._counted)
         pods = self._objects().get("pods", ())
         live = (pod for pod in pods if pod["status"].get("phase") == "Running")
         names = {pod["status"].get("podIP"): name_of(pod) for pod in live}

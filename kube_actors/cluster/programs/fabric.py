@@ -2,6 +2,7 @@
 
 import errno
 import socket
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from random import Random
@@ -48,6 +49,8 @@ class ClusterFabric(Fabric):
     ) -> None:
         self.refusals, self._runs = Refusals(), runs
         self._dns_faults = dns_faults
+        self.packets = Counter[tuple[str, str]]()
+        """The number of packets so far, by the IP addresses of their source and destination."""
         self._objects, self._links, self._masters, self._random = objects, links, masters, random
         self._names = Names(objects, plan.dns_address)
         self._api, self._services = (plan.api_address, API_PORT), ip_network(plan.services)
@@ -88,6 +91,7 @@ class ClusterFabric(Fabric):
         # A node is down before its tasks are cancelled, so the sockets that they close are silent.
         if (source.node and not source.node.is_up()) or (target.node and not target.node.is_up()):
             return None
+        self.packets[source.ip, target.ip] += 1
         added_s = self._links.transit_s(source.address, target.address)
         return None if added_s is None else LATENCY_S + added_s
 

@@ -95,7 +95,7 @@ class ProgramWiring:
             dns,
             lambda image: self.programs.of(image) is not None,
         )
-        self.refusals = fabric.refusals
+        self.refusals, self.packets = fabric.refusals, fabric.packets
         self._network = Network(
             system.timers, fabric, TrafficFaults(faults, system.network, chance)
         )
