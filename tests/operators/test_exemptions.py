@@ -6,6 +6,7 @@ A case is a function of one flag, which turns the false alarm into the bug.
 import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 from unittest.mock import Mock, patch
 
@@ -17,7 +18,7 @@ import kube_actors
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
 from kube_actors.operators import Command, InjectionPoint, Mask, OperatorTest, Scenario
-from kube_actors.operators.deployment.volumes import summarize
+from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
 from kube_actors.operators.judge import Drift, exemptions
 from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
@@ -35,8 +36,9 @@ from kube_actors.operators.record import (
     Started,
     StepTaken,
     Timing,
+    public_values,
 )
-from kube_actors.operators.run.observer import Observer, is_credential
+from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Prober
 from kube_actors.operators.search import confirmation
@@ -163,24 +165,56 @@ def kopfs_annotation_or_one_that_mentions_kopf(bug: bool) -> Judged:
     return probed(changed, direct)
 
 
-@case_of(exemptions.BOOKKEEPING)
-def handlers_result_after_merged_steps_or_only_another_log(bug: bool) -> Judged:
-    def handling(result: int, versions: str, log: str) -> Record:
-        annotated = ({"metadata": {"annotations": {HANDLED: each}}} for each in versions)
-        writes = ((WIDGET, each | {"status": {"made": result}}) for each in annotated)
-        return evolve(writing(*writes), log=log)
+def handling(*calls: tuple[str, dict[str, Any]]) -> Record:
+    """Record kopf's handling of versions: it notes each, and then adds to the status."""
+    writes: list[tuple[Key, Any]] = []
+    stored: dict[str, Any] = {}
+    for version, results in calls:
+        metadata = {"annotations": {HANDLED: version}}
+        for each in (stored, stored | results):
+            write = WIDGET, {"metadata": metadata, "status": each}
+            writes += [] if write in writes else [write]
+        stored = stored | results
+    return writing(*writes)
 
-    expected = handling(1, "ab", "Handler 'made' succeeded. Handler 'grown' succeeded.")
-    return compared(handling(3, "ab" if bug else "b", "Handler 'made' succeeded."), expected)
+
+def restarted(record: Record, before_write: int) -> Record:
+    record.moments.insert(2 * before_write, Moment(0, 1, Started()))
+    record.moments.insert(0, Moment(0, 0, Started()))
+    return record
+
+
+@case_of(exemptions.BOOKKEEPING)
+def handlers_result_after_merged_steps_or_after_the_same(bug: bool) -> Judged:
+    expected = handling(("a", {"made": 1}), ("b", {"grown": True}))
+    record = handling(("a", {"made": 3}), ("b", {})) if bug else handling(("b", {"made": 3}))
+    return compared(record, expected)
+
+
+@case_of(exemptions.BOOKKEEPING)
+def result_of_an_update_or_a_field_that_the_log_calls_one(bug: bool) -> Judged:
+    expected = handling(("a", {"size": 1} if bug else {}), ("b", {"size": 3}))
+    expected.log = "Handler 'size' succeeded." if bug else ""
+    return compared(handling(("b", {})), expected)
+
+
+@case_of(exemptions.BOOKKEEPING)
+def other_or_lost_result_of_the_creation(bug: bool) -> Judged:
+    expected = handling(("a", {"made": 1}), ("b", {}))
+    expected.log = "Handler 'made' succeeded." if bug else ""
+    return compared(handling(("b", {} if bug else {"made": 3})), expected)
 
 
 @case_of(exemptions.BOOKKEEPING)
 def result_of_a_handler_that_a_restart_calls_or_of_another(bug: bool) -> Judged:
-    expected = evolve(writing(status(made=1)), log="Handler 'made' succeeded.")
-    record = writing(status(made=2 if bug else 1, resumed=True))
-    record.moments.append(Moment(0, 1, Started()))
-    record.log = f"{expected.log} Handler 'resumed' succeeded."
-    return compared(record, expected)
+    record = handling(("a", {"made": 1}), ("a", {"made": 2 if bug else 1, "resumed": True}))
+    return compared(restarted(record, 2), handling(("a", {"made": 1})))
+
+
+@case_of(exemptions.BOOKKEEPING)
+def field_from_taking_over_or_from_a_repeated_creation(bug: bool) -> Judged:
+    record = handling(*([] if bug else [("a", {})]), ("a", {"note": "it exists already"}))
+    return compared(restarted(record, 0 if bug else 1), handling(("a", {})))
 
 
 @case_of(exemptions.LAPSED)
@@ -218,6 +252,28 @@ def binary_or_text_file(bug: bool) -> Judged:
         return evolve(record, files={"/data/a": text})
 
     return compared(holding("one"), holding("other"))
+
+
+def in_volume(files: dict[str, bytes]) -> Record:
+    with TemporaryDirectory() as folder:
+        for name, content in files.items():
+            Path(folder, name).write_bytes(content)
+        summaries, hashes = (read(Path(folder), ["/"]) for read in (read_volumes, hash_volumes))
+    keys = {Key("", VOLUME_FILES, "", path): text for path, text in summaries.items()}
+    record = writing(*((key, {"content": text}) for key, text in keys.items()))
+    return evolve(record, files=hashes)
+
+
+@case_of(exemptions.OPAQUE_FILE)
+def log_or_a_file_with_the_name_of_one(bug: bool) -> Judged:
+    name, line = ("a.log", b"size: 1") if bug else ("a", b'{"level":"error","msg":"conflict"}')
+    return compared(in_volume({name: line}), in_volume({name: b""}))
+
+
+@case_of(exemptions.OPAQUE_FILE)
+def journal_of_a_database_or_a_file_with_the_name_of_one(bug: bool) -> Judged:
+    beside = {"shop": b"size: 1" if bug else b"SQLite format 3\0"}
+    return compared(in_volume(beside), in_volume(beside | {"shop-journal": b"size: 1"}))
 
 
 @case_of(exemptions.OUTLIVES)
@@ -261,19 +317,35 @@ def single_timeout_or_single_loss(bug: bool) -> Judged:
     return confirmed("no-loss" if bug else "expect", writing(data(size="3")))
 
 
-def logging_value(name: str, value: str) -> Judged:
-    record = Record(0, logged_names=(SecretValue(name, Key("", "secrets", "n", "login")),))
-    return Judged(is_credential(name, value), exempted_in(record, Mask()))
+def logging_value(value: str, *writes: tuple[Key, Any]) -> Judged:
+    secret = SecretValue("user", Key("", "secrets", "n", "login"))
+    public = public_values([value], writing(*writes).end)
+    record = Record(0, logged_names=(secret,) * len(public))
+    return Judged(not public, exempted_in(record, Mask()))
 
 
 @case_of(exemptions.NOT_SECRET)
-def key_that_ends_with_the_word_or_with_its_letters(bug: bool) -> Judged:
-    return logging_value("mongodb" if bug else "mongo-db", "long-enough")
+def name_of_a_user_or_a_password_in_the_spec(bug: bool) -> Judged:
+    user = {"password" if bug else "name": "long-enough"}
+    return logging_value("long-enough", (WIDGET, {"spec": {"users": [user]}}))
 
 
 @case_of(exemptions.NOT_SECRET)
-def address_without_or_with_a_password(bug: bool) -> Judged:
-    return logging_value("DATABASE", f"postgres://{'app:hunter2@' if bug else ''}db:5432/app")
+def name_of_an_image_or_a_copy_in_a_config_map(bug: bool) -> Judged:
+    pod = Key("", "pods", "n", "a"), {"spec": {"containers": [{"image": "hub.io/postgres:17"}]}}
+    return logging_value("postgres", data(name="postgres") if bug else pod)
+
+
+@case_of(exemptions.NOT_SECRET)
+def host_of_a_service_without_or_with_a_password(bug: bool) -> Judged:
+    service = Key("", "services", "n", "db"), {}
+    return logging_value(f"{'app:hunter2@' if bug else ''}db-0.db.n.svc:5432", service)
+
+
+@case_of(exemptions.NOT_SECRET)
+def certificate_without_or_with_its_key(bug: bool) -> Judged:
+    kinds = ("CERTIFICATE", "PRIVATE KEY" if bug else "CERTIFICATE")
+    return logging_value("".join(f"-----BEGIN {x}-----\nAA==\n-----END {x}-----\n" for x in kinds))
 
 
 @case_of(exemptions.OPTIONAL)
@@ -323,6 +395,14 @@ def logged_error_instead_of_the_work_or_beside_it(bug: bool) -> Judged:
     direct = writing(status(), data(size="2")) if bug else writing(status())
     direct.output = [LogLine(1, 0, "ERROR cannot report the metrics")]
     return probed(writing(status(), data(size="1")), direct)
+
+
+@case_of(exemptions.OTHER_INPUT)
+def error_that_ends_the_work_or_only_words_of_giving_up(bug: bool) -> Judged:
+    direct = handling(("a", {}))
+    text = "INFO Handler 'metrics' failed permanently" if bug else "ERROR the size is invalid"
+    direct.output = [LogLine(0, 1, text)]
+    return probed(writing(data(size="1")), direct)
 
 
 @case_of(exemptions.OTHER_INPUT)

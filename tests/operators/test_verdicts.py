@@ -300,8 +300,9 @@ def test_failed_connections_of_an_async_function_are_recorded() -> None:
 def test_a_logged_secret_is_recorded_with_those_in_its_line_and_a_user_name_is_exempted() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         for name in "abc":
-            values = {"key": f"password-{name}", "username": "administrator"}
+            values = {"db": f"password-{name}", "username": "administrator"}
             await client.apply(child(database, name, "Secret", stringData=values))
+        await client.apply(child(database, "administrator", "ServiceAccount"))
         print("password-a password-b\npassword-c administrator")
 
     record = run_once(OperatorTest(Program(polling(reconcile)), setup=SETUP, settle_s=3), 0)

@@ -9,12 +9,12 @@ from itertools import islice
 from pathlib import Path
 
 from kube_actors.api import Object
-from kube_actors.operators.record import mask_volatile
+from kube_actors.operators.record import EMPTY_FILE, LOG_FILE, is_log_entry, mask_volatile
 from kube_actors.simulation.files import PLACEHOLDER
 
 FILES_MAX, _BYTES_MAX = 1000, 1 << 20
 _READ_ONLY = {"configMap", "secret", "downwardAPI", "projected"}
-_TRANSIENT = re.compile(r"(\.(log(\.\d+)?|pid|lock|tmp|pyc)|-(wal|shm|journal))$")
+_SQLITE, _JOURNALS = b"SQLite format 3\0", ("wal", "shm", "journal")
 _TMP, _MOVED_TMP = re.compile(r"(?<![^\s=])/tmp(?![^/\s])"), "/tmp-volume"
 _LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
 
@@ -75,15 +75,28 @@ def summarize(content: bytes) -> str:
     if b"\0" in content:
         return "(binary)"
     text = content.decode(errors="replace")
-    if _LOG_LINE.match(text) and all(map(_LOG_LINE.match, text.splitlines()[:2])):
-        return "(log)"
+    if not text:
+        return EMPTY_FILE
+    if all(_LOG_LINE.match(line) or is_log_entry(line) for line in text.splitlines()[:2]):
+        return LOG_FILE
     return _hash(mask_volatile(text).encode())
 
 
 def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Summarize the files below ``mounts``, which are kept in ``root``, but for scratch files."""
-    files = (file for file in _files(root, mounts) if not _TRANSIENT.search(file.name))
+    """Summarize the files below ``mounts``, which are kept in ``root``, but for SQLite's own."""
+    files = (file for file in _files(root, mounts) if not _is_journal(file))
     return _describe(root, files, summarize)
+
+
+def _is_journal(file: Path) -> bool:
+    """Check for a file that SQLite creates and removes beside a database that is there."""
+    name, _, suffix = file.name.rpartition("-")
+    database = file.parent / name
+    with suppress(OSError):
+        if suffix in _JOURNALS and database.is_file():
+            with database.open("rb") as stream:
+                return stream.read(len(_SQLITE)) in (_SQLITE, b"")  # Empty until its first commit.
+    return False
 
 
 def hash_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:

@@ -1,17 +1,25 @@
 """Recognizes what kopf and kubectl store in an object about their own handling of it. Pure."""
 
 import re
+from collections import defaultdict
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
 from itertools import takewhile
+from typing import NamedTuple
 
 from kube_actors.api import Object
+from kube_actors.faults import Traced
 from kube_actors.operators.record import (
     Change,
     CleanUpStarted,
+    Difference,
+    Key,
     Record,
     RestartRequested,
     Started,
     fields_of,
     is_annotation,
+    is_successful_write,
 )
 
 _COPY = re.compile(
@@ -24,7 +32,8 @@ _KOPF = re.compile(
     r"\.status\.kopf\.|\.metadata\.annotations\.(kopf\.(zalando\.org|dev)/|.*/kopf-managed$)"
 )
 _PROGRESS = re.compile(r'\{"started":.*"retries":')
-_HANDLER = re.compile(r"Handler '([^']+)' (?:succeeded|failed)")
+_Field = tuple[Key, str]
+"""An object, and a field at the top of its status."""
 
 
 def is_redundant(path: str) -> bool:
@@ -38,21 +47,108 @@ def is_bookkeeping(path: str, *values: object) -> bool:
     return is_progress or is_redundant(path) or bool(_KOPF.match(path))
 
 
-def incomparable_results(record: Record, other: Record) -> tuple[str, ...]:
-    """Return the paths, each with a final dot, at which kopf stores results that may differ.
+class _Handling(NamedTuple):
+    """kopf's move from one handled version of an object to the next; ``old`` is "" at first."""
 
-    There are none unless the runs gave kopf reason to call other handlers: it has handled fewer
-    versions of the objects, or was started more often. Only kopf's log has the handlers' names.
+    old: str
+    new: str
+
+
+class _Handled:
+    """What a run's changes show of kopf's handlers: their results, and what they were called for.
+
+    kopf stores a result along with its own record of the handling, or in its very next write.
+
+    Attributes:
+        handlings: The moves of each object.
+        causes: For each write of a field, its handling; None if the write was not part of one.
+        resumed: The fields that first appeared because a further instance took over an object.
     """
-    handlers, other_handlers = _handlers(record), _handlers(other)
-    if handlers == other_handlers:
-        return ()
-    names: set[str] = set()
-    if _versions_handled(record) != _versions_handled(other):
-        names = handlers | other_handlers
-    elif _starts(record) != _starts(other):
-        names = handlers ^ other_handlers
-    return tuple(f".status.{name}." for name in names)
+
+    def __init__(self, record: Record) -> None:
+        self.handlings: dict[Key, list[_Handling]] = defaultdict(list)
+        self.causes: dict[_Field, list[_Handling | None]] = defaultdict(list)
+        self.resumed: set[_Field] = set()
+        self.starts = 0
+        writes: dict[Key, list[tuple[int, Change]]] = defaultdict(list)
+        events = _scenario(record)
+        requests = (event for event in events if isinstance(event, Traced))
+        versions = {line.version for line in requests if is_successful_write(line)}
+        for event in events:
+            self.starts += isinstance(event, Started)
+            if isinstance(event, Change) and event.after and event.revision in versions:
+                writes[event.key].append((self.starts, event))
+        for key, changes in writes.items():
+            self._add(key, changes)
+
+    def _add(self, key: Key, writes: list[tuple[int, Change]]) -> None:
+        """Add the operator's changes of one object, each with the number of its instance."""
+        states = [(_state(change.before), _state(change.after)) for _, change in writes]
+        moves = [_Handling(_version(before), _version(after)) for before, after in states]
+        self.handlings[key] = [move for move in moves if move.old != move.new]
+        for index, (instance, change) in enumerate(writes):
+            is_first = not index or writes[index - 1][0] != instance
+            near = [index] if is_first else [index, index - 1]
+            recorded = next((at for at in near if states[at][0] != states[at][1]), None)
+            later = () if recorded is None else moves[recorded:]
+            cause = next((move for move in later if move.old != move.new), None)
+            takes_over = is_first and recorded is None and bool(moves[index].old)
+            for name in _changed_in_status(change):
+                is_handler = takes_over or (recorded is not None and _names(states[recorded], name))
+                if instance > 1 and is_handler and (key, name) not in self.causes:
+                    self.resumed.add((key, name))
+                self.causes[key, name].append(cause)
+
+
+def incomparable_results(
+    record: Record, other: Record, differences: list[Difference]
+) -> list[Difference]:
+    """Return the ``differences`` in results of kopf's handlers that the runs did not call alike.
+
+    That happens if one run saw two versions of an object as one, or was started more often.
+    """
+    if not any(difference.path.startswith(".status.") for difference in differences):
+        return []
+    runs = _Handled(record), _Handled(other)
+    fields = [
+        field
+        for field in runs[0].causes.keys() | runs[1].causes.keys()
+        if _follows_merged_steps(field, *runs) or _follows_restart(field, *runs)
+    ]
+    return [
+        difference
+        for difference in differences
+        if any(
+            all(map(fnmatchcase, key, difference.key))
+            and f"{difference.path}.".replace("[", ".").startswith(f".status.{name}.")
+            for key, name in fields
+        )
+    ]
+
+
+def _follows_merged_steps(field: _Field, one: _Handled, other: _Handled) -> bool:
+    """Check for a field that only creation, or only updates, wrote, and for other versions.
+
+    One that both write, or that changes outside a handling or twice in one, describes the object.
+    """
+    key = field[0]
+    written = [run.causes.get(field, []) for run in (one, other)]
+    causes = [cause for each in written for cause in each if cause]
+    is_once = all(None not in each and len(set(each)) == len(each) for each in written)
+    if not is_once or len(one.handlings[key]) == len(other.handlings[key]):
+        return False
+    if not any(cause.old for cause in causes):
+        return all(written) and written[0] != written[1]
+    latest = (each[-1] for each in written if each)
+    is_shared = all(
+        cause in one.handlings[key] and cause in other.handlings[key] for cause in latest
+    )
+    return all(cause.old for cause in causes) and not is_shared
+
+
+def _follows_restart(field: _Field, one: _Handled, other: _Handled) -> bool:
+    fewer, more = sorted((one, other), key=lambda run: run.starts)
+    return fewer.starts < more.starts and field in more.resumed and field not in fewer.causes
 
 
 def _scenario(record: Record) -> list[object]:
@@ -63,21 +159,29 @@ def _scenario(record: Record) -> list[object]:
     ]
 
 
-def _handlers(record: Record) -> set[str]:
-    log = record.log
-    if (end := len(_scenario(record))) < len(record.moments):
-        log = "\n".join(line.text for line in record.output if line.position <= end)
-    return set(_HANDLER.findall(log))
+def _changed_in_status(change: Change) -> Iterator[str]:
+    """Yield the fields at the top of a status that changed, and that may be a handler's result."""
+    statuses = ((obj or {}).get("status") for obj in (change.before, change.after))
+    before, after = (status if isinstance(status, dict) else {} for status in statuses)
+    for name in before | after:
+        if name not in ("kopf", "conditions") and before.get(name) != after.get(name):
+            yield name
 
 
-def _starts(record: Record) -> int:
-    return sum(isinstance(event, Started) for event in _scenario(record))
+def _state(obj: Object | None) -> dict[str, object]:
+    """Return the fields in which kopf records its handling of an object."""
+    return {path: value for path, value in fields_of(obj) if is_bookkeeping(path, value)}
 
 
-def _versions_handled(record: Record) -> int:
-    changes = (event for event in _scenario(record) if isinstance(event, Change))
-    return sum(_copies(change.after) not in ([], _copies(change.before)) for change in changes)
+def _version(state: dict[str, object]) -> str:
+    copies = (path for path in state if (copy := _COPY.fullmatch(path)) and copy[2] == "handled")
+    return "".join(str(state[path]) for path in copies)
 
 
-def _copies(obj: Object | None) -> list[object]:
-    return [value for path, value in fields_of(obj) if _COPY.fullmatch(path)]
+def _names(states: tuple[dict[str, object], ...], handler: str) -> bool:
+    """Check whether kopf records the progress of a handler, as it does if it calls several."""
+    return any(
+        path.endswith(f"/{handler}") or path.startswith(f".status.kopf.progress.{handler}.")
+        for state in states
+        for path in state
+    )

@@ -24,6 +24,7 @@ from kube_actors.operators.judge.exemptions import (
     IGNORED,
     ISSUED,
     LAPSED,
+    OPAQUE_FILE,
     VARIES,
 )
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
@@ -32,6 +33,9 @@ from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.provenance import Issued, is_assigned
 from kube_actors.operators.record import (
     COUNT,
+    EMPTY_FILE,
+    LOG_FILE,
+    VOLUME_FILES,
     Change,
     Difference,
     Fields,
@@ -49,7 +53,7 @@ from kube_actors.operators.record import (
     written,
 )
 
-_RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, VARIES)
+_RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, VARIES)
 """The exemptions that apply to a field, in the order in which they get the credit for it."""
 _IDENTITY = re.compile(r"\.metadata\.(uid|creationTimestamp|ownerReferences\[\d+\]\.uid)$")
 """These differ in every object of every run, and no operator can choose them."""
@@ -173,12 +177,8 @@ class Mask:
         because one saw two changes at once or was restarted, these results are not comparable.
         """
         differences = self.between(record, expected, written(record) | written(expected))
-        results = incomparable_results(record, expected) if differences else ()
-        return [
-            difference
-            for difference in differences
-            if not f"{difference.path}.".replace("[", ".").startswith(results)
-        ]
+        results = incomparable_results(record, expected, differences)
+        return [difference for difference in differences if difference not in results]
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
         """Describe the first of the ``differences``; "" if there is none."""
@@ -339,6 +339,8 @@ class _Comparison:
                 difference = Difference(key, path, fields.get(path), expected.get(path))
                 if LAPSED in rules and _has_lapsed(key, path, ends):
                     continue
+                if OPAQUE_FILE in rules and _is_unused_log(difference):
+                    continue
                 if not (ISSUED in rules and issued[run].explains(difference, issued[other], given)):
                     yield difference
 
@@ -431,6 +433,12 @@ class _View:
 
 def _sort_key(item: Any) -> tuple[str, str]:
     return _UNSORTABLE.sub("", repr(item)), repr(item)
+
+
+def _is_unused_log(difference: Difference) -> bool:
+    """Check for a log in which only one run had something to write."""
+    key, _, actual, expected = difference
+    return key.resource == VOLUME_FILES and {actual, expected} == {EMPTY_FILE, LOG_FILE}
 
 
 def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:

@@ -26,7 +26,7 @@ LAPSED: Final = Exemption(
 )
 IGNORED: Final = Exemption("ignored", "It matches a pattern of --ignore.")
 OPAQUE_FILE: Final = Exemption(
-    "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
+    "opaque-file", "The file is a log, SQLite's journal, binary or large, so its bytes say little."
 )
 OUTLIVES: Final = Exemption(
     "outlives", "Such an object remains after the user's objects without faults too."
@@ -39,7 +39,8 @@ NOT_REPEATED: Final = Exemption(
     "not-repeated", "The violation did not happen again when the run was repeated."
 )
 NOT_SECRET: Final = Exemption(
-    "not-secret", "The logged value is a Secret's user name, host, database or public key."
+    "not-secret",
+    "The logged value is also a name in the cluster, a Service's host or a public key.",
 )
 OPTIONAL: Final = Exemption(
     "optional", "A request or connection failed, and the operator did its work without it."

@@ -122,6 +122,22 @@ def unmet_goals(record: Record, steps: int) -> list[Unmet]:
     return problems
 
 
+def obstacles(record: Record, steps: int) -> list[Unmet]:
+    """List the ``unmet_goals`` that may excuse a difference, which no wording of a log does.
+
+    A logged error is among them if it came in the last step, and the operator's work ended there.
+    """
+    goals = [each for each in unmet_goals(record, steps) if each.sign is not Sign.LOGGED_GIVING_UP]
+    last_step = [index for index, moment in enumerate(record.moments) if moment.step == steps]
+    if goals or not last_step:
+        return goals
+    lines = [line for line in record.output if last_step[0] < line.position <= last_step[-1] + 1]
+    errors = [line for line in without_probes(lines) if is_error(line.text)]
+    if errors and not any(real_work(record.moments[errors[-1].position : last_step[-1] + 1])):
+        return [Unmet(Sign.LOGGED_LAST, message=readable(errors[-1].text))]
+    return []
+
+
 def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
     """Drop kopf's complaints that it may not list CRDs, without which it works all the same."""
     return [line for line in lines if not _PROBE.search(line.text)]

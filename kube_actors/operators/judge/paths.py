@@ -19,7 +19,7 @@ from kube_actors.operators.judge.exemptions import (
     OTHER_INPUT,
     OUTLIVES,
 )
-from kube_actors.operators.judge.goal import unmet_goals
+from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
@@ -106,7 +106,7 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
 
     An error in the log counts only if the operator has also done less work.
     """
-    goals, usual = unmet_goals(record, steps), unmet_goals(example, example_steps)
+    goals, usual = obstacles(record, steps), obstacles(example, example_steps)
     if not _work_done(example, steps) - _work_done(record, steps):
         goals = [unmet for unmet in goals if not unmet.is_from_log]
     return len(goals) > len(usual)

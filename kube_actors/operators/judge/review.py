@@ -51,11 +51,9 @@ def exempted_against(
     yield from exempted_in(record, mask)
     resources = written(record) | written(fault_free)
     yield from exempted_differences(mask, record, fault_free, resources)
-    if incomparable_results(record, fault_free):
-        counted = mask.compare(record, fault_free)
-        for difference in mask.between(record, fault_free, resources):
-            if difference not in counted:
-                yield Exempted(BOOKKEEPING, f"{difference.key} {difference.path}")
+    differences = mask.between(record, fault_free, resources)
+    for key, path, *_ in incomparable_results(record, fault_free, differences):
+        yield Exempted(BOOKKEEPING, f"{key} {path}")
     yield from _exempted_files(record, fault_free, test.ignored_files)
     steps = len(test.steps)
     lost = loss(record, fault_free, steps) if test.operator.real_time else None

@@ -114,6 +114,11 @@ def is_error(text: str) -> bool:
     return bool(_ERROR.search(text) or re.search(r'level"?[=:] ?"?(error|fatal)', text))
 
 
+def is_log_entry(text: str) -> bool:
+    """Check for a line of JSON or logfmt with a level, and a message or an error."""
+    return bool(_pop_level(_parse_structured(text)))
+
+
 def template_of(text: str) -> str:
     """Return a line without the words that vary each time that one statement writes it."""
     if frame := _FRAME.search(text):

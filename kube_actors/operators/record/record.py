@@ -42,6 +42,8 @@ NOISE = ("events", "leases")
 VOLUME_FILES, STAND_IN = "volume-files", "stand-in"
 OUTSIDE_API = (VOLUME_FILES, STAND_IN)
 """The resources under which a run's state holds the operator's files and stand-ins' variables."""
+EMPTY_FILE, LOG_FILE = "(empty)", "(log)"
+"""The content of such files in a run's state."""
 
 _TIME = (
     r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+|,\d{3}\b)?(Z|[+-]\d\d:?\d\d)?"
@@ -214,7 +216,7 @@ class Record:
         counts_refusals: Whether ``refusals`` is complete. That takes a network of the run's own.
         files: A hash of the bytes of every file in the operator's volumes at the ``end``.
         remaining: The operator's objects that are left once the user's are deleted.
-        logged_names: The values of Secrets in the output that are names, not credentials.
+        logged_names: The values of Secrets in the output that are public, such as a host.
         supplied: The objects that the setup and the steps applied.
         has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.

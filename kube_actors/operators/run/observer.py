@@ -2,8 +2,7 @@
 
 import asyncio
 import json
-import re
-from base64 import b64decode
+from base64 import b64decode, b64encode
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
@@ -30,7 +29,7 @@ from kube_actors.operators.record import (
     Remark,
     SecretValue,
     is_write,
-    name_ends_with,
+    public_values,
     redact_remark,
     redact_secret,
 )
@@ -42,9 +41,6 @@ _WINDOW_S = 10
 _WRITES_MAX, _READS_MAX = 100, 1000
 """The repetitions of one request within a window that count as a hot loop, and end the run."""
 _SECRET_MIN = 8
-_NOT_A_CREDENTIAL = r"user|name|namespace|host|database|db|type|(?<=\.)(crt|pub)"
-"""The last word of a Secret's key whose value an operator may log."""
-_URL_WITH_PASSWORD = re.compile(r"://[^/\s:]*:[^/\s]+@")
 _RECONNECT_S = 0.1
 _NO_REVISION = -1
 
@@ -56,8 +52,7 @@ class Observer:
 
     Attributes:
         state: The same as ``objects``, but with the values of Secrets hashed.
-        secrets: The credentials in Secrets, plain and in base64.
-        names: Their other values, such as user names.
+        secrets: The values of Secrets, plain and in base64.
         step: The current step of the scenario. Changes are not recorded until it reaches 0.
         scenario: A cancel scope, cancelled when a violation makes it useless to continue.
         heal_faults: Ends the lasting faults, and returns whether there were any.
@@ -74,7 +69,6 @@ class Observer:
         self.state: dict[Key, Object] = {}
         self.supplied = record.supplied
         self.secrets: dict[str, SecretValue] = {}
-        self.names: dict[str, SecretValue] = {}
         self.revision = 1
         self.step = -1
         self.changes = 0
@@ -201,6 +195,13 @@ class Observer:
                 Change(_NO_REVISION, key, before, self.state.get(key)), is_activity=False
             )
 
+    def public_secrets(self) -> dict[str, SecretValue]:
+        """Return those of the ``secrets`` that the run's objects show to be no credentials."""
+        objects = {**self._record.objects, **self.state} if self.secrets else {}
+        public = public_values([*self.secrets], objects)
+        public |= {b64encode(text.encode()).decode() for text in public}
+        return {text: value for text, value in self.secrets.items() if text in public}
+
     def _record_change(self, kv: KeyValue) -> None:
         """Apply a store event to the tracked objects, record it, and run the ``always`` checks.
 
@@ -241,8 +242,7 @@ class Observer:
         for name, value in (secret.get("data") or {}).items():
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN:
-                known = self.secrets if is_credential(name, plain) else self.names
-                known[plain] = known[value] = SecretValue(name, key)
+                self.secrets[plain] = self.secrets[value] = SecretValue(name, key)
         return redact_secret(secret, self._test.given, self._record.revisions)
 
     def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
@@ -255,11 +255,6 @@ class Observer:
             self.last_work_s = now_s
         if is_activity:
             self.last_activity_s = now_s
-
-
-def is_credential(name: str, value: str) -> bool:
-    """Check whether a value of a Secret must stay out of the log, unlike a user name."""
-    return not name_ends_with(name, _NOT_A_CREDENTIAL) or bool(_URL_WITH_PASSWORD.search(value))
 
 
 def lock_duration_s(obj: Object) -> float:

@@ -322,7 +322,10 @@ class OperatorRun(ClusterRun[Record]):
 
     def outcome(self) -> Record:
         """Check the operator's output for secrets, and redact them throughout the record."""
-        record, test, secrets = self.record, self._test, self._observer.secrets
+        record, test, public = self.record, self._test, self._observer.public_secrets()
+        secrets = {
+            text: each for text, each in self._observer.secrets.items() if text not in public
+        }
         record.log = self._output.getvalue().decode(errors="replace")
         redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
@@ -330,7 +333,7 @@ class OperatorRun(ClusterRun[Record]):
             bool(self._pod and self._pod.has_private_network)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
-        names = (value for text, value in self._observer.names.items() if text in record.log)
+        names = (value for text, value in public.items() if text in record.log)
         record.logged_names = tuple(dict.fromkeys(names))
         for secret, value in secrets.items():
             is_new = value.name not in test.logged_keys
@@ -454,8 +457,7 @@ class OperatorRun(ClusterRun[Record]):
 
         @lru_cache(1)
         def difference(changes: int) -> str:
-            log = self._output.getvalue().decode(errors="replace")
-            return oracles.difference(evolve(self.record, end=self._observer.state, log=log))
+            return oracles.difference(evolve(self.record, end=self._observer.state))
 
         return lambda: difference(self._observer.changes)
 

@@ -32,6 +32,7 @@ from kube_actors.operators.judge import (
     has_consumed,
     index_of_cause,
     is_repaired,
+    obstacles,
     outside_calls,
     unmet_goals,
     wrote_recently,
@@ -100,7 +101,7 @@ class Prober:
         self._user_run = own
         self.mask = mask
         self._checkpoints = checkpoints
-        self._unmet_goal_count = len(unmet_goals(own, len(test.steps)))
+        self._unmet_goal_count = len(obstacles(own, len(test.steps)))
         self._known: Sequence[Diagnosis] = ()
         self._exempted: set[Exempted] = set()
         self._reactions: dict[str, bool] = {}

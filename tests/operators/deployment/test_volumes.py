@@ -9,7 +9,7 @@ from kube_actors.operators.deployment.volumes import summarize, unseen_mounts
 from tests.operators.scripts import ORDER, QUICK, manifests, script
 
 FORGETFUL = """
-open("/shop-data/starts.log", "a").write("started")
+open("/shop-data/starts.log", "a").write(time.ctime() + " started\\n")
 known = next(polls())
 for names in polls():
     for name in names - known:
@@ -68,9 +68,10 @@ def test_an_operator_that_seems_to_write_nothing_is_told_which_files_do_not_coun
     folder: Path, mount: str, reason: str
 ) -> None:
     main = """
+    if os.path.isdir("/shop-data"):
+        open("/shop-data/order.log", "w").close()
     for names in polls():
-        if "order" in names and os.path.isdir("/shop-data"):
-            open("/shop-data/order.log", "w").close()
+        pass
     """
     container = {"volumeMounts": [{"name": "data", "mountPath": mount}]}
     deployment = read_deployment(manifests(container, volumes=[{"name": "data", "emptyDir": {}}]))

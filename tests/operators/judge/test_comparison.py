@@ -118,27 +118,6 @@ def test_differences_list_annotations_last_and_omit_kopfs_last_handled_copy() ->
 
 
 @pytest.mark.parametrize(
-    ("log", "paths"),
-    [
-        ("Handler 'made' succeeded.", [".status.size"]),
-        (
-            "Handler 'made' succeeded. Handler 'grown' failed permanently",
-            [".status.made.size", ".status.size", ".status.grown"],
-        ),
-    ],
-)
-def test_kopf_results_are_compared_only_if_the_same_handlers_ran(log: str, paths: Any) -> None:
-    expected = run(obj("widgets", "a", status={"made": {"size": 1}, "grown": "yes", "size": 3}))
-    record = run(obj("widgets", "a", status={"made": {"size": 3}, "size": 1}))
-    expected.log = "Handler 'made' succeeded. Handler 'grown' succeeded."
-    record.log = log
-    (key,) = expected.end
-    handled = {"metadata": {"annotations": {"kopf.zalando.org/last-handled-configuration": "{}"}}}
-    expected.moments.append(Moment(0, 2, Change(1, key, {"metadata": {}}, handled)))
-    assert [difference.path for difference in Mask().compare(record, expected)] == paths
-
-
-@pytest.mark.parametrize(
     ("one", "other", "equal"),
     [
         ("at 2026-01-01T00:00:00.5+00:00", "at 2027-02-02T10:00:00Z", True),

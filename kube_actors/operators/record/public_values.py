@@ -1,0 +1,54 @@
+"""Tells the values of Secrets that anyone may know from those that must stay out of a log. Pure."""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from kube_actors.operators.record.events import State
+
+_IDENTIFYING = ("name", "namespace", "image")
+_PUBLIC_KEY = re.compile(
+    r"(-----BEGIN (CERTIFICATE|(RSA )?PUBLIC KEY)-----[\w+/=\s]+-----END \2-----\s*)+"
+    r"|(ssh-(rsa|ed25519)|ecdsa-sha2-\w+) AAAA[\w+/=]+( \S+)?\s*"
+)
+_SERVICE_HOST = re.compile(
+    r"(?:[a-z0-9-]+\.)??(?P<name>[a-z0-9-]+)\.(?P<namespace>[a-z0-9-]+)"
+    r"(?:\.svc(?:\.cluster\.local)?)?(?::\d+)?"
+)
+
+
+def public_values(values: list[str], objects: State) -> set[str]:
+    """Return the values that name something among the ``objects``, or are public keys.
+
+    A copy in any other field does not count, as that may be a leak itself.
+    """
+    if not values:
+        return set()
+    services = {(key.name, key.namespace) for key in objects if key[:2] == ("", "services")}
+    names = {
+        name
+        for key, obj in objects.items()
+        if key.resource != "customresourcedefinitions"
+        for name in _identifiers(obj)
+    }
+    # An image is named by its repository, whatever its registry and tag.
+    names |= {re.split("[:@]", name.rpartition("/")[2])[0] for name in names}
+
+    def is_public(value: str) -> bool:
+        host = _SERVICE_HOST.fullmatch(value)
+        is_service = host is not None and (host["name"], host["namespace"]) in services
+        return value in names or is_service or bool(_PUBLIC_KEY.fullmatch(value))
+
+    return set(filter(is_public, values))
+
+
+def _identifiers(value: Any) -> Iterator[str]:
+    if isinstance(value, list):
+        for item in value:
+            yield from _identifiers(item)
+    elif isinstance(value, dict):
+        for field, item in value.items():
+            if field in _IDENTIFYING and isinstance(item, str):
+                yield item
+            elif field not in ("data", "stringData"):
+                yield from _identifiers(item)
