@@ -8,6 +8,7 @@ from attrs import evolve, field, frozen
 
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
+from kube_actors.operators.judge.goal import is_probe
 from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
@@ -127,7 +128,8 @@ class Failure:
         """The last exception that the operator logged; with faults, the last that they caused."""
         usual = error_signatures(self.reference.output) if self.faults and self.reference else ()
         errors = reversed(logged_errors(self.record.output, first_fault_s(self.record)))
-        return next((error for error in errors if error.signature not in usual), None)
+        unusual = (error for error in errors if error.signature not in usual)
+        return next((error for error in unusual if not is_probe(error.text)), None)
 
     @property
     def rows(self) -> list[Difference]:

@@ -138,9 +138,14 @@ def obstacles(record: Record, steps: int) -> list[Unmet]:
     return []
 
 
+def is_probe(text: str) -> bool:
+    """Check for kopf's complaint that it may not list CRDs, without which it works all the same."""
+    return bool(_PROBE.search(text))
+
+
 def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
-    """Drop kopf's complaints that it may not list CRDs, without which it works all the same."""
-    return [line for line in lines if not _PROBE.search(line.text)]
+    """Drop the lines for which ``is_probe`` holds."""
+    return [line for line in lines if not is_probe(line.text)]
 
 
 def unfinished_work(record: Record, steps: int) -> list[Unmet]:

@@ -18,6 +18,8 @@ from kube_actors.operators.judge.exemptions import (
     SLOW,
     VARIES,
 )
+from kube_actors.operators.judge.failures import Failure
+from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
@@ -79,9 +81,16 @@ def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
         yield Exempted(SLOW, record.violations[invariant].text)
 
 
-def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
-    """Yield the fields and names that differ between the fault-free runs."""
-    yield from (Exempted(VARIES, field) for field in mask.learned)
+def exempted_by_mask(
+    mask: Mask, fault_free: Record, reported: Sequence[Failure] = ()
+) -> Iterator[Exempted]:
+    """Yield the fields and names that differ between the fault-free runs.
+
+    A field that is masked because it was ``reported`` to depend on the path does not vary.
+    """
+    dependent = (each for each in reported if each.invariant == ORACLE)
+    known = {f"{key} {path}" for each in dependent for key, path, *_ in each.differences}
+    yield from (Exempted(VARIES, field) for field in mask.learned - known)
     compared = written(fault_free)
     for resource, pattern in mask.names.patterns:
         if resource in compared:

@@ -194,7 +194,8 @@ class Verdict:
     @property
     def exemptions(self) -> list[Exempted]:
         """Every use of an exemption: those of ``exempted``, and what ``mask`` has learned."""
-        return sorted(self.exempted.union(exempted_by_mask(self.mask, self.fault_free)))
+        reported = (*self.findings, *self.accepted, *self.warnings)
+        return sorted(self.exempted.union(exempted_by_mask(self.mask, self.fault_free, reported)))
 
     @property
     def headline(self) -> str:

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.faults import Traced
-from kube_actors.operators import Diagnosis, Difference, Key, Moment, Record, Remark
+from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
 from kube_actors.operators.judge.failures import add_finding
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import (
@@ -167,3 +167,16 @@ def test_a_field_that_is_neither_changed_nor_removed_is_one_finding(path, index)
         return Diagnosis("path-independence", (), record, differences=(difference,))
 
     assert add_finding([stale(".data.size", "2")], stale(path, None)) == index
+
+
+def test_a_failed_probe_for_definitions_is_not_quoted_as_the_last_error() -> None:
+    probe = "ERROR GET https://api/customresourcedefinitions -> APIForbiddenError()\n"
+    finding = failed("conflict", "secrets", f"ERROR the size is invalid\n{probe}")
+    assert finding.error.text == "ERROR the size is invalid"
+
+
+def test_a_field_that_depends_on_the_path_is_not_said_to_vary() -> None:
+    finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
+    key, path, *_ = finding.differences[0]
+    verdict = Verdict(Record(0), Mask().hide([(key, path), (key, ".token")]), findings=[finding])
+    assert [each.subject for each in verdict.exemptions] == ["secrets n/a .token"]
