@@ -40,7 +40,7 @@ from kube_actors.operators.record import (
 )
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
-from kube_actors.operators.scenarios.probe import Prober
+from kube_actors.operators.scenarios.probe import Probe, Prober
 from kube_actors.operators.search import confirmation
 from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
 
@@ -78,6 +78,11 @@ def compared(record: Record, expected: Record, mask: Mask | None = None, **optio
 
 
 def probed(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Judged:
+    probe = probe_of(changed, direct, example, **fakes)
+    return Judged(probe.finding is not None, probe.exempted)
+
+
+def probe_of(changed: Record, direct: Record, example: Record | None = None, **fakes: Any) -> Probe:
     """Judge a generated scenario whose updates give one record, and its direct creation another."""
     steps = [Step("create"), Step("update")]
     mutation = Mock(field="spec.size", before={})
@@ -88,8 +93,7 @@ def probed(changed: Record, direct: Record, example: Record | None = None, **fak
         _steps_by_field=dict.fromkeys(("a", "b", "c"), steps),
         **{"_reacted": lambda *_: True} | fakes,
     )
-    probe = prober.probe(scenario)
-    return Judged(probe.finding is not None, probe.exempted)
+    return prober.probe(scenario)
 
 
 def confirmed(invariant: str, rerun: Record) -> Judged:
@@ -388,6 +392,19 @@ def detail_of_the_status_or_its_health(bug: bool) -> Judged:
 def operator_that_ignores_most_updates_or_one(bug: bool) -> Judged:
     reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: bug}
     return probed(writing(data(size="1")), writing(data(size="2")), **reactions)
+
+
+@case_of(exemptions.BY_DESIGN)
+def status_that_follows_an_ignored_update_or_another(bug: bool) -> Judged:
+    def running(image: str, phase: str = "Running") -> Record:
+        fields = {"spec": {"image": image}, "status": {"image": image, "phase": phase}}
+        return writing((Key("", "pods", "n", "a"), fields))
+
+    reactions = {"_reacted": lambda *_: False, "_reacts_to": lambda field: False}
+    probe = probe_of(running("old"), running("new"), **reactions)
+    # A fault has hidden the first step, so this run ends as direct creation does.
+    faulty = running("new", "Failed" if bug else "Running")
+    return Judged(compared(faulty, running("old"), probe.mask).is_finding, probe.exempted)
 
 
 @case_of(exemptions.OTHER_INPUT)

@@ -37,6 +37,7 @@ from kube_actors.operators.judge.paths import (
     ORACLE,
     cannot_satisfy,
     compare_paths,
+    dependent_fields,
     exempted_paths,
     has_consumed,
 )
@@ -47,6 +48,7 @@ from kube_actors.operators.judge.review import (
     exempted_by_rerun,
     exempted_in,
     find_gap,
+    without_reported,
 )
 from kube_actors.operators.judge.work import Work, real_work
 
@@ -75,6 +77,8 @@ __all__ = [
     "add_finding",
     "cannot_satisfy",
     "compare_paths",
+    "without_reported",
+    "dependent_fields",
     "exempted_against",
     "exempted_by_mask",
     "exempted_by_rerun",

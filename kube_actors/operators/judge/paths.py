@@ -6,7 +6,7 @@ purpose, so it is left out, or its difference is only a warning.
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kube_actors.campaign import Exempted, Exemption
@@ -26,6 +26,7 @@ from kube_actors.operators.record import (
     COUNT,
     Change,
     Difference,
+    Key,
     Record,
     StepTaken,
     is_annotation,
@@ -67,6 +68,16 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
     for (key, path, *_), exemption, _ in _classify(changed, direct, mask):
         if exemption:
             yield Exempted(exemption, f"{key} {path}")
+
+
+def dependent_fields(
+    reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
+) -> list[tuple[Key, str]]:
+    """Return the ``reported`` fields, and those in which the cluster's status follows them."""
+    specs = {key for key, path, *_ in reported if path.startswith(".spec.") and not is_custom(key)}
+    differences = mask.between(changed, direct, {key.resource for key in specs})
+    following = (d for d in differences if d.key in specs and d.path.startswith(".status."))
+    return [(key, path) for key, path, *_ in (*reported, *following)]
 
 
 def _classify(

@@ -9,6 +9,7 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked, loss
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
+    BY_DESIGN,
     IGNORED,
     ISSUED,
     NOT_SECRET,
@@ -81,16 +82,17 @@ def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
         yield Exempted(SLOW, record.violations[invariant].text)
 
 
-def exempted_by_mask(
-    mask: Mask, fault_free: Record, reported: Sequence[Failure] = ()
-) -> Iterator[Exempted]:
-    """Yield the fields and names that differ between the fault-free runs.
-
-    A field that is masked because it was ``reported`` to depend on the path does not vary.
-    """
+def without_reported(exempted: set[Exempted], reported: Sequence[Failure]) -> set[Exempted]:
+    """Drop the claim that a field varies, if it is masked only because it depends on the path."""
     dependent = (each for each in reported if each.invariant == ORACLE)
-    known = {f"{key} {path}" for each in dependent for key, path, *_ in each.differences}
-    yield from (Exempted(VARIES, field) for field in mask.learned - known)
+    fields = {f"{key} {path}" for each in dependent for key, path, *_ in each.differences}
+    fields |= {each.subject for each in exempted if each.exemption == BY_DESIGN}
+    return exempted - {Exempted(VARIES, field) for field in fields}
+
+
+def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
+    """Yield the fields and names that differ between the fault-free runs."""
+    yield from (Exempted(VARIES, field) for field in mask.learned)
     compared = written(fault_free)
     for resource, pattern in mask.names.patterns:
         if resource in compared:

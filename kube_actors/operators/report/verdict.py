@@ -8,7 +8,7 @@ from attrs import Factory, define, evolve, field, frozen
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import Exempted, Finding, describe_exemptions
 from kube_actors.faults import Evidence
-from kube_actors.operators.judge import Failure, Gap, Mask, exempted_by_mask
+from kube_actors.operators.judge import Failure, Gap, Mask, exempted_by_mask, without_reported
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -194,8 +194,8 @@ class Verdict:
     @property
     def exemptions(self) -> list[Exempted]:
         """Every use of an exemption: those of ``exempted``, and what ``mask`` has learned."""
-        reported = (*self.findings, *self.accepted, *self.warnings)
-        return sorted(self.exempted.union(exempted_by_mask(self.mask, self.fault_free, reported)))
+        exempted = self.exempted.union(exempted_by_mask(self.mask, self.fault_free))
+        return sorted(without_reported(exempted, (*self.findings, *self.accepted, *self.warnings)))
 
     @property
     def headline(self) -> str:

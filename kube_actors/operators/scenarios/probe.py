@@ -26,6 +26,7 @@ from kube_actors.operators.judge import (
     Unmet,
     cannot_satisfy,
     compare_paths,
+    dependent_fields,
     exempted_by_rerun,
     exempted_in,
     exempted_paths,
@@ -223,15 +224,9 @@ class Prober:
             warning = self._with_doubt(finding, *doubt)
             finding = None
         # A fault that hides a step from the operator is not to blame for these differences.
-        reported_fields = [
-            difference[:2]
-            for diagnosis in (finding, warning)
-            if diagnosis
-            for difference in diagnosis.differences
-        ]
-        return Probe(
-            scenario, record, finding=finding, warning=warning, mask=mask.hide(reported_fields)
-        )
+        if reported := finding or warning:
+            mask = mask.hide(dependent_fields(reported.differences, reported.record, direct, mask))
+        return Probe(scenario, record, finding=finding, warning=warning, mask=mask)
 
     def _doubt(
         self, scenario: Scenario, finding: Diagnosis, direct: Record

@@ -5,8 +5,10 @@ import json
 import pytest
 from attrs import evolve
 
+from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
+from kube_actors.operators.judge.exemptions import VARIES
 from kube_actors.operators.judge.failures import add_finding
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import (
@@ -179,4 +181,5 @@ def test_a_field_that_depends_on_the_path_is_not_said_to_vary() -> None:
     finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
     key, path, *_ = finding.differences[0]
     verdict = Verdict(Record(0), Mask().hide([(key, path), (key, ".token")]), findings=[finding])
+    verdict.exempted.add(Exempted(VARIES, f"{key} {path}"))
     assert [each.subject for each in verdict.exemptions] == ["secrets n/a .token"]
