@@ -36,6 +36,7 @@ from kube_actors.operators.record import (
     Started,
     StepTaken,
     Timing,
+    is_plain_name,
     public_values,
 )
 from kube_actors.operators.run.observer import Observer
@@ -280,6 +281,12 @@ def journal_of_a_database_or_a_file_with_the_name_of_one(bug: bool) -> Judged:
     return compared(in_volume(beside), in_volume(beside | {"shop-journal": b"size: 1"}))
 
 
+@case_of(exemptions.OPAQUE_FILE)
+def lock_with_a_process_id_or_with_data(bug: bool) -> Judged:
+    prefix = b"owner: " * bug
+    return compared(in_volume({"a.lock": prefix + b"1"}), in_volume({"a.lock": prefix + b"2"}))
+
+
 @case_of(exemptions.OUTLIVES)
 def object_of_the_operator_itself_or_of_a_step(bug: bool) -> Judged:
     idle = Record(0, [Moment(0, int(bug), Change(1, CONFIG, None, {"metadata": {}}))])
@@ -332,6 +339,13 @@ def logging_value(value: str, *writes: tuple[Key, Any]) -> Judged:
 def name_of_a_user_or_a_password_in_the_spec(bug: bool) -> Judged:
     user = {"password" if bug else "name": "long-enough"}
     return logging_value("long-enough", (WIDGET, {"spec": {"users": [user]}}))
+
+
+@case_of(exemptions.NOT_SECRET)
+def name_of_a_user_or_a_generated_value_under_its_key(bug: bool) -> Judged:
+    is_name = is_plain_name("DB_USER", "Zk3jd8Hq0pLm27xW" if bug else "shop_admin")
+    secret = SecretValue("DB_USER", Key("", "secrets", "n", "login"))
+    return Judged(not is_name, exempted_in(Record(0, logged_names=(secret,) * is_name), Mask()))
 
 
 @case_of(exemptions.NOT_SECRET)

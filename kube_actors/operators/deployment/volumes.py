@@ -83,9 +83,17 @@ def summarize(content: bytes) -> str:
 
 
 def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
-    """Summarize the files below ``mounts``, which are kept in ``root``, but for SQLite's own."""
-    files = (file for file in _files(root, mounts) if not _is_journal(file))
+    """Summarize the files below ``mounts``, which are kept in ``root``, but for scratch files."""
+    files = (file for file in _files(root, mounts) if not (_is_journal(file) or _is_scratch(file)))
     return _describe(root, files, summarize)
+
+
+def _is_scratch(file: Path) -> bool:
+    """Check for a temporary file, or a lock that has at most a process ID."""
+    if file.suffix in (".pid", ".lock") and file.is_file():
+        with suppress(OSError), file.open("rb") as stream:
+            return bool(re.fullmatch(rb"\s*\d{0,10}\s*", stream.read(64)))
+    return file.suffix in (".tmp", ".pyc")
 
 
 def _is_journal(file: Path) -> bool:

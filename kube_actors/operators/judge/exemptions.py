@@ -26,7 +26,7 @@ LAPSED: Final = Exemption(
 )
 IGNORED: Final = Exemption("ignored", "It matches a pattern of --ignore.")
 OPAQUE_FILE: Final = Exemption(
-    "opaque-file", "The file is a log, SQLite's journal, binary or large, so its bytes say little."
+    "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
 )
 OUTLIVES: Final = Exemption(
     "outlives", "Such an object remains after the user's objects without faults too."
@@ -40,7 +40,7 @@ NOT_REPEATED: Final = Exemption(
 )
 NOT_SECRET: Final = Exemption(
     "not-secret",
-    "The logged value is also a name in the cluster, a Service's host or a public key.",
+    "The logged value is a name in the cluster, a user's or host's name, or a public key.",
 )
 OPTIONAL: Final = Exemption(
     "optional", "A request or connection failed, and the operator did its work without it."

@@ -46,7 +46,7 @@ from kube_actors.operators.record.logs import (
     split_log,
     template_of,
 )
-from kube_actors.operators.record.public_values import public_values
+from kube_actors.operators.record.public_values import is_plain_name, public_values
 from kube_actors.operators.record.record import (
     EMPTY_FILE,
     INVARIANTS,
@@ -127,6 +127,7 @@ __all__ = [
     "is_error",
     "is_log_entry",
     "is_successful_write",
+    "is_plain_name",
     "is_write",
     "key_of",
     "last_error",

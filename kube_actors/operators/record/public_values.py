@@ -5,8 +5,11 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.operators.record.events import State
+from kube_actors.operators.record.fields import name_ends_with
 
 _IDENTIFYING = ("name", "namespace", "image")
+_NAMING_KEY = r"user|name|namespace|host|database|db|type"
+_WORDS = re.compile(r"[A-Za-z][a-z]*\d{0,2}([_.@-]([A-Za-z][a-z]*)?\d{0,2})*(:\d+)?")
 _PUBLIC_KEY = re.compile(
     r"(-----BEGIN (CERTIFICATE|(RSA )?PUBLIC KEY)-----[\w+/=\s]+-----END \2-----\s*)+"
     r"|(ssh-(rsa|ed25519)|ecdsa-sha2-\w+) AAAA[\w+/=]+( \S+)?\s*"
@@ -40,6 +43,11 @@ def public_values(values: list[str], objects: State) -> set[str]:
         return value in names or is_service or bool(_PUBLIC_KEY.fullmatch(value))
 
     return set(filter(is_public, values))
+
+
+def is_plain_name(key: str, value: str) -> bool:
+    """Check for a value of mere words, under a key that calls it a user, a host or a database."""
+    return name_ends_with(key, _NAMING_KEY) and bool(_WORDS.fullmatch(value))
 
 
 def _identifiers(value: Any) -> Iterator[str]:

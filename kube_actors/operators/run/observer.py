@@ -28,6 +28,7 @@ from kube_actors.operators.record import (
     Record,
     Remark,
     SecretValue,
+    is_plain_name,
     is_write,
     public_values,
     redact_remark,
@@ -199,6 +200,7 @@ class Observer:
         """Return those of the ``secrets`` that the run's objects show to be no credentials."""
         objects = {**self._record.objects, **self.state} if self.secrets else {}
         public = public_values([*self.secrets], objects)
+        public |= {text for text, each in self.secrets.items() if is_plain_name(each.name, text)}
         public |= {b64encode(text.encode()).decode() for text in public}
         return {text: value for text, value in self.secrets.items() if text in public}
 
