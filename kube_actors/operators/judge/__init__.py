@@ -24,6 +24,7 @@ from kube_actors.operators.judge.goal import (
     Sign,
     Unmet,
     lack_of_progress,
+    obstacles,
     optional_failures,
     outside_calls,
     unfinished_work,
@@ -36,6 +37,7 @@ from kube_actors.operators.judge.paths import (
     ORACLE,
     cannot_satisfy,
     compare_paths,
+    dependent_fields,
     exempted_paths,
     has_consumed,
 )
@@ -46,6 +48,7 @@ from kube_actors.operators.judge.review import (
     exempted_by_rerun,
     exempted_in,
     find_gap,
+    without_reported,
 )
 from kube_actors.operators.judge.work import Work, real_work
 
@@ -74,6 +77,8 @@ __all__ = [
     "add_finding",
     "cannot_satisfy",
     "compare_paths",
+    "without_reported",
+    "dependent_fields",
     "exempted_against",
     "exempted_by_mask",
     "exempted_by_rerun",
@@ -88,6 +93,7 @@ __all__ = [
     "lack_of_progress",
     "loss",
     "optional_failures",
+    "obstacles",
     "outside_calls",
     "real_work",
     "unfinished_work",

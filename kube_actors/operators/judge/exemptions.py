@@ -39,7 +39,8 @@ NOT_REPEATED: Final = Exemption(
     "not-repeated", "The violation did not happen again when the run was repeated."
 )
 NOT_SECRET: Final = Exemption(
-    "not-secret", "The logged value is a Secret's user name, host, database or public key."
+    "not-secret",
+    "The logged value is a name in the cluster, a user's or host's name, or a public key.",
 )
 OPTIONAL: Final = Exemption(
     "optional", "A request or connection failed, and the operator did its work without it."

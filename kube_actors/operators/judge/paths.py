@@ -6,7 +6,7 @@ purpose, so it is left out, or its difference is only a warning.
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kube_actors.campaign import Exempted, Exemption
@@ -19,13 +19,14 @@ from kube_actors.operators.judge.exemptions import (
     OTHER_INPUT,
     OUTLIVES,
 )
-from kube_actors.operators.judge.goal import unmet_goals
+from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     COUNT,
     Change,
     Difference,
+    Key,
     Record,
     StepTaken,
     is_annotation,
@@ -69,6 +70,16 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
             yield Exempted(exemption, f"{key} {path}")
 
 
+def dependent_fields(
+    reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
+) -> list[tuple[Key, str]]:
+    """Return the ``reported`` fields, and those in which the cluster's status follows them."""
+    specs = {key for key, path, *_ in reported if path.startswith(".spec.") and not is_custom(key)}
+    differences = mask.between(changed, direct, {key.resource for key in specs})
+    following = (d for d in differences if d.key in specs and d.path.startswith(".status."))
+    return [(key, path) for key, path, *_ in (*reported, *following)]
+
+
 def _classify(
     changed: Record, direct: Record, mask: Mask
 ) -> Iterator[tuple[Difference, Exemption | None, bool]]:
@@ -106,7 +117,7 @@ def cannot_satisfy(record: Record, steps: int, example: Record, example_steps: i
 
     An error in the log counts only if the operator has also done less work.
     """
-    goals, usual = unmet_goals(record, steps), unmet_goals(example, example_steps)
+    goals, usual = obstacles(record, steps), obstacles(example, example_steps)
     if not _work_done(example, steps) - _work_done(record, steps):
         goals = [unmet for unmet in goals if not unmet.is_from_log]
     return len(goals) > len(usual)

@@ -9,6 +9,7 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked, loss
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
+    BY_DESIGN,
     IGNORED,
     ISSUED,
     NOT_SECRET,
@@ -18,6 +19,8 @@ from kube_actors.operators.judge.exemptions import (
     SLOW,
     VARIES,
 )
+from kube_actors.operators.judge.failures import Failure
+from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
@@ -51,11 +54,9 @@ def exempted_against(
     yield from exempted_in(record, mask)
     resources = written(record) | written(fault_free)
     yield from exempted_differences(mask, record, fault_free, resources)
-    if incomparable_results(record, fault_free):
-        counted = mask.compare(record, fault_free)
-        for difference in mask.between(record, fault_free, resources):
-            if difference not in counted:
-                yield Exempted(BOOKKEEPING, f"{difference.key} {difference.path}")
+    differences = mask.between(record, fault_free, resources)
+    for key, path, *_ in incomparable_results(record, fault_free, differences):
+        yield Exempted(BOOKKEEPING, f"{key} {path}")
     yield from _exempted_files(record, fault_free, test.ignored_files)
     steps = len(test.steps)
     lost = loss(record, fault_free, steps) if test.operator.real_time else None
@@ -79,6 +80,14 @@ def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
     """Yield the violations of a run that its repetition with a longer wait does not have."""
     for invariant in sorted(failures(record) - rerun.violations.keys()):
         yield Exempted(SLOW, record.violations[invariant].text)
+
+
+def without_reported(exempted: set[Exempted], reported: Sequence[Failure]) -> set[Exempted]:
+    """Drop the claim that a field varies, if it is masked only because it depends on the path."""
+    dependent = (each for each in reported if each.invariant == ORACLE)
+    fields = {f"{key} {path}" for each in dependent for key, path, *_ in each.differences}
+    fields |= {each.subject for each in exempted if each.exemption == BY_DESIGN}
+    return exempted - {Exempted(VARIES, field) for field in fields}
 
 
 def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:

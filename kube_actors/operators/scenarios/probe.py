@@ -26,12 +26,14 @@ from kube_actors.operators.judge import (
     Unmet,
     cannot_satisfy,
     compare_paths,
+    dependent_fields,
     exempted_by_rerun,
     exempted_in,
     exempted_paths,
     has_consumed,
     index_of_cause,
     is_repaired,
+    obstacles,
     outside_calls,
     unmet_goals,
     wrote_recently,
@@ -100,7 +102,7 @@ class Prober:
         self._user_run = own
         self.mask = mask
         self._checkpoints = checkpoints
-        self._unmet_goal_count = len(unmet_goals(own, len(test.steps)))
+        self._unmet_goal_count = len(obstacles(own, len(test.steps)))
         self._known: Sequence[Diagnosis] = ()
         self._exempted: set[Exempted] = set()
         self._reactions: dict[str, bool] = {}
@@ -222,15 +224,9 @@ class Prober:
             warning = self._with_doubt(finding, *doubt)
             finding = None
         # A fault that hides a step from the operator is not to blame for these differences.
-        reported_fields = [
-            difference[:2]
-            for diagnosis in (finding, warning)
-            if diagnosis
-            for difference in diagnosis.differences
-        ]
-        return Probe(
-            scenario, record, finding=finding, warning=warning, mask=mask.hide(reported_fields)
-        )
+        if reported := finding or warning:
+            mask = mask.hide(dependent_fields(reported.differences, reported.record, direct, mask))
+        return Probe(scenario, record, finding=finding, warning=warning, mask=mask)
 
     def _doubt(
         self, scenario: Scenario, finding: Diagnosis, direct: Record
