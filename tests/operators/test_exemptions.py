@@ -3,6 +3,7 @@
 A case is a function of one flag, which turns the false alarm into the bug.
 """
 
+import json
 import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -36,6 +37,7 @@ from kube_actors.operators.record import (
     Started,
     StepTaken,
     Timing,
+    digest,
     public_values,
 )
 from kube_actors.operators.run.observer import Observer
@@ -46,6 +48,8 @@ from tests.operators.records import CONFIG, WIDGET, condition, data, status, wri
 
 HANDLED = "kopf.zalando.org/last-handled-configuration"
 TIMES = ("2026-01-01T00:00:00Z", "2026-01-01T00:00:09Z")
+UUIDS = [f"{letter * 8}-0000-4000-8000-00000000000a" for letter in "abcd"]
+TOKENS = [f"{letter}Xq7mPz2w" for letter in "abcd"]
 
 
 class Judged(NamedTuple):
@@ -139,6 +143,85 @@ def older_or_newest_entry(bug: bool) -> Judged:
     return compared(
         passing("ready", "error") if bug else passing("error", "ready"), passing("ready")
     )
+
+
+def learned(scenario: Callable[[str], Record], *values: str) -> tuple[Record, Mask]:
+    """Return a fault-free run and the mask of several, in each of which a value is another."""
+    runs = [scenario(value) for value in values]
+    return runs[0], Mask().learn(*runs)
+
+
+def holding_copies(server: str, client: str, resource: str = "configmaps") -> Record:
+    def stored(value: str) -> Any:
+        return {"data": {"id": digest(value.encode()) if resource == "secrets" else value}}
+
+    keys = (Key("", resource, "n", name) for name in ("server", "client"))
+    return writing(*zip(keys, map(stored, (server, client)), strict=True))
+
+
+@case_of(exemptions.ISSUED)
+def copies_of_a_uuid_that_agree_or_differ(bug: bool) -> Judged:
+    fault_free = learned(lambda value: holding_copies(value, value), *UUIDS[:2])
+    return compared(holding_copies(UUIDS[2], UUIDS[3 if bug else 2]), *fault_free)
+
+
+@case_of(exemptions.VARIES)
+def copies_of_a_password_that_agree_or_differ(bug: bool) -> Judged:
+    fault_free = learned(lambda value: holding_copies(value, value, "secrets"), *TOKENS[:2])
+    return compared(holding_copies(TOKENS[2], TOKENS[3 if bug else 2], "secrets"), *fault_free)
+
+
+@case_of(exemptions.ISSUED)
+def times_that_were_equal_by_chance_or_copies(bug: bool) -> Judged:
+    values = UUIDS if bug else [f"2026-01-01T00:00:0{second}Z" for second in range(4)]
+    fault_free = learned(lambda value: holding_copies(value, value), *values[:2])
+    return compared(holding_copies(*values[2:]), *fault_free)
+
+
+def appending(*entries: Any, store: Callable[..., tuple[Key, Any]] = data) -> Record:
+    """Record a list in a string of JSON that gains these entries, each with a time."""
+    timed = [{"at": f"2026-01-01T00:00:{at:02}Z", "item": each} for at, each in enumerate(entries)]
+    return writing(*(store(items=json.dumps(timed[: n + 1])) for n in range(len(timed))))
+
+
+@case_of(exemptions.HISTORY)
+def repeated_entry_in_the_status_or_in_data(bug: bool) -> Judged:
+    store = data if bug else status
+    return compared(appending(1, 1, 3, store=store), appending(1, 3, store=store))
+
+
+@case_of(exemptions.HISTORY)
+def return_to_a_state_or_a_repeated_batch(bug: bool) -> Judged:
+    record = appending("up", "tax", "up", "tax") if bug else appending("up", "down", "up", "tax")
+    return compared(record, appending("up", "tax"))
+
+
+@case_of(exemptions.HISTORY)
+def entries_of_a_timer_or_of_a_step(bug: bool) -> Judged:
+    fault_free = learned(lambda ticks: appending(*ticks), "xx", "xx" if bug else "xxx")
+    return compared(appending(*"xxxx"), *fault_free)
+
+
+@case_of(exemptions.HISTORY)
+def entry_of_each_start_or_of_a_step(bug: bool) -> Judged:
+    expected = appending("hello", "done")
+    expected.moments[:2] = [each._replace(step=int(bug)) for each in expected.moments[:2]]
+    return compared(appending("hello", "hello", "done"), expected)
+
+
+@case_of(exemptions.VARIES)
+def entries_with_new_ids_or_one_too_many(bug: bool) -> Judged:
+    fault_free = learned(lambda token: appending(f"a {token}", f"b {token}x"), *TOKENS[:2])
+    again = [f"a {TOKENS[3]}"] if bug else []
+    return compared(appending(f"a {TOKENS[2]}", *again, f"b {TOKENS[2]}x"), *fault_free)
+
+
+@case_of(exemptions.HISTORY)
+def further_or_repeated_line_of_a_log_in_a_spec(bug: bool) -> Judged:
+    def logging(*lines: str) -> Record:
+        return writing((WIDGET, {"spec": {"done": [f"{TIMES[0]} {line}" for line in lines]}}))
+
+    return compared(logging("charged" if bug else "failed", "charged"), logging("charged"))
 
 
 @case_of(exemptions.HISTORY)

@@ -3,6 +3,7 @@
 import asyncio
 import random
 import time
+import urllib.parse
 import uuid
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -309,6 +310,20 @@ def test_a_logged_secret_is_recorded_with_those_in_its_line_and_a_user_name_is_e
     logged = facts_of(record.violations["no-secret-logged"]).logged
     assert [value.secret.name for value in logged] == ["a", "b"]
     assert [value.name for value in record.logged_names] == ["username"]
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+@pytest.mark.parametrize("logged", ["s3cr3t/xyzzy+1", "s3cr3t/other+1"])
+def test_a_quoted_secret_is_found_and_redacted(logged: str) -> None:
+    async def reconcile(client: Client, database: Object) -> None:
+        await client.apply(child(database, "a", "Secret", stringData={"db": "s3cr3t/xyzzy+1"}))
+        print(f"postgres://app:{urllib.parse.quote(logged, safe='')}@db")
+
+    record = run_once(OperatorTest(Program(polling(reconcile)), setup=SETUP, settle_s=3), 0)
+    assert ("no-secret-logged" in record.violations) == ("xyzzy" in logged)
+    assert "postgres://app:" in record.log
+    assert "xyzzy" not in record.log + repr(record.output)
 
 
 async def two_bugs() -> None:

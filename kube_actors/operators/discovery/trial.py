@@ -24,7 +24,7 @@ from kube_actors.operators.discovery.observation import (
     work_in,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
-from kube_actors.operators.record import INVARIANTS, Exited, Key, Record, split_log
+from kube_actors.operators.record import INVARIANTS, Exited, Key, Record, split_log, with_spellings
 from kube_actors.operators.run import START_S, OperatorRun
 from kube_actors.operators.search import Expectations
 
@@ -203,7 +203,8 @@ class Trial(OperatorRun):
             for offset, at_s, position in self._output.writes
             if offset >= byte
         ]
-        redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
+        secrets = with_spellings(self._observer.secrets, output.decode(errors="replace"))
+        redactions = {secret: f"‹{key}›" for secret, key in secrets.items()}
         moments = self.record.moments[moment:]
         return evolve(
             self.record,

@@ -41,6 +41,7 @@ from kube_actors.operators.judge.paths import (
     exempted_paths,
     has_consumed,
 )
+from kube_actors.operators.judge.patterns import matched_patterns, unmatched_patterns
 from kube_actors.operators.judge.review import (
     Gap,
     exempted_against,
@@ -92,11 +93,13 @@ __all__ = [
     "is_repaired",
     "lack_of_progress",
     "loss",
+    "matched_patterns",
     "optional_failures",
     "obstacles",
     "outside_calls",
     "real_work",
     "unfinished_work",
+    "unmatched_patterns",
     "unmet_goals",
     "without_probes",
     "wrote_recently",

@@ -18,6 +18,7 @@ from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.operators.judge.bookkeeping import incomparable_results, is_redundant
+from kube_actors.operators.judge.copies import Copies, diverged_copies, find_copies
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
     HISTORY,
@@ -28,9 +29,10 @@ from kube_actors.operators.judge.exemptions import (
     VARIES,
 )
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
-from kube_actors.operators.judge.histories import Histories, find_histories
+from kube_actors.operators.judge.histories import Histories, find_histories, is_log
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.provenance import Issued, is_assigned
+from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.record import (
     COUNT,
     EMPTY_FILE,
@@ -61,8 +63,6 @@ _CONDITION = re.compile(r"\.status\.conditions\[(\w+)\]")
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
 _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
 """Addresses and revisions differ between runs, so they must not decide the order of a list."""
-_LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
-"""A list of these is a log: it records the way to a state, which faults do change."""
 _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
 _COPIED_TYPE = re.compile(r'(?<=^\{)"kind":"\w+","apiVersion":"[^"]+",(?="metadata":\{.*"uid":)')
 """client-go keeps the type of an object from a list, and clears that of one from a watch."""
@@ -87,6 +87,8 @@ class Mask:
         leaks: Resources that the operator leaves behind without faults.
         standing: The aliases of objects that it creates for itself, with no step taken.
         given: The values in the user's manifests. No run issued them, so they are compared.
+        copies: The fields that share a generated value. It is masked, but they must agree.
+        lists: How the histories outside a status vary without faults.
     """
 
     ignored: tuple[str, ...] = ()
@@ -96,6 +98,8 @@ class Mask:
     leaks: frozenset[str] = frozenset()
     standing: frozenset[Key] = frozenset()
     given: frozenset[str] = attrs.field(default=frozenset(), repr=False)
+    copies: Copies = attrs.field(default=frozenset(), kw_only=True)
+    lists: Lists = attrs.field(factory=Lists, kw_only=True)
 
     taught = OldAttribute()
 
@@ -106,10 +110,14 @@ class Mask:
         return mask.hide(mask.variations(records))
 
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
-        """Add generated names and map keys, and the fields that a timer keeps changing."""
+        """Add generated names and map keys, the fields that a timer keeps changing, and copies."""
         mask = evolve(self, names=self.names.learn([record.objects for record in records]))
         mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
-        return mask.hide(_generated_keys(mask.variations(records))) if len(records) > 1 else mask
+        if len(records) == 1:
+            return mask
+        lists = mask.lists.learn(records, mask.names, mask.given)
+        mask = evolve(mask, copies=find_copies(records, mask.names), lists=lists)
+        return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
         """Add the objects that were created in a run before its first step."""
@@ -178,7 +186,17 @@ class Mask:
         """
         differences = self.between(record, expected, written(record) | written(expected))
         results = incomparable_results(record, expected, differences)
-        return [difference for difference in differences if difference not in results]
+        differences = [difference for difference in differences if difference not in results]
+        fields = {difference[:2] for difference in differences}
+        inconsistent = self.inconsistencies(record, expected)
+        return differences + [each for each in inconsistent if each[:2] not in fields]
+
+    def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
+        """Yield what is wrong among masked values: copies that differ, and repeated entries."""
+        yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
+        yield from self.lists.repeats(
+            record, expected, self.names, self.given, self.ignored, self.learned
+        )
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
         """Describe the first of the ``differences``; "" if there is none."""
@@ -408,8 +426,7 @@ class _View:
                 normal[alias] = self._normalize(item, resource, f"{path}.{name}")
             return normal
         if isinstance(value, list):
-            lines = (isinstance(item, str) and _LOG_LINE.search(item) for item in value)
-            if self._hides_history and value and all(lines):
+            if self._hides_history and is_log(value):
                 return "*"
             items = [self._normalize(item, resource, f"{path}[]") for item in value]
             is_unordered = self._hides_history and _UNORDERED.search(path)

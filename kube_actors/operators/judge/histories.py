@@ -5,6 +5,7 @@ It gains entries at one end and leaves the older ones alone. A list of members m
 too, so the entries must also have times, or follow another field such as ``status.state``.
 """
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -12,6 +13,8 @@ from typing import Any, NamedTuple
 import orjson
 
 from kube_actors.operators.record import Record, fields_of, has_time, is_custom
+
+_LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 
 
 class History(NamedTuple):
@@ -22,7 +25,7 @@ class History(NamedTuple):
 
     def latest(self, value: Any) -> Any:
         """Return the part of a history that is compared."""
-        if not (entries := _entries(value)):
+        if not (entries := entries_in(value)):
             return value
         entry = entries[self.newest]
         if isinstance(entry, dict):
@@ -64,7 +67,13 @@ def find_histories(
     return {field: history for field, history in histories.items() if field not in rewritten}
 
 
-def _entries(value: Any) -> list[Any]:
+def is_log(value: Any) -> bool:
+    """Check for a list of lines with times. It records the way to a state, as a history does."""
+    lines = value if isinstance(value, list) else []
+    return bool(lines) and all(isinstance(line, str) and _LOG_LINE.search(line) for line in lines)
+
+
+def entries_in(value: Any) -> list[Any]:
     """Read a list, or a string that holds a JSON list or one entry on each line."""
     if not isinstance(value, str):
         return value if isinstance(value, list) else []
@@ -79,14 +88,14 @@ def _changed_lists(
 ) -> Iterator[tuple[str, _Version, _Version]]:
     """Yield the path and both versions of each list that changed, outside the ``skipped`` paths.
 
-    A string counts as a list, as ``_entries`` reads it. Neither version may be empty.
+    A string counts as a list, as ``entries_in`` reads it. Neither version may be empty.
     """
     if not (isinstance(before, dict) and isinstance(after, dict)) or path in skipped:
         return
     for name, value in after.items():
         if value != before.get(name):
             yield from _changed_lists(before.get(name), value, f"{path}.{name}", skipped)
-            if (old := _entries(before.get(name))) and (new := _entries(value)):
+            if (old := entries_in(before.get(name))) and (new := entries_in(value)):
                 yield f"{path}.{name}", _Version(old, before), _Version(new, after)
 
 

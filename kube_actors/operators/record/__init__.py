@@ -25,8 +25,10 @@ from kube_actors.operators.record.events import (
 )
 from kube_actors.operators.record.fields import (
     COUNT,
+    Copy,
     Difference,
     Fields,
+    Repeated,
     collapse,
     differing,
     field_rank,
@@ -63,6 +65,7 @@ from kube_actors.operators.record.record import (
     Record,
     SecretValue,
     Timing,
+    digest,
     facts_of,
     failures,
     find_volatile,
@@ -76,11 +79,13 @@ from kube_actors.operators.record.record import (
     redact_secret,
     written,
 )
+from kube_actors.operators.record.spellings import with_spellings
 
 __all__ = [
     "COUNT",
     "Change",
     "CleanUpStarted",
+    "Copy",
     "Difference",
     "Exited",
     "Facts",
@@ -102,6 +107,7 @@ __all__ = [
     "REMARKS",
     "Record",
     "Remark",
+    "Repeated",
     "RestartRequested",
     "SAFETY",
     "STAND_IN",
@@ -115,6 +121,7 @@ __all__ = [
     "WARNINGS",
     "collapse",
     "differing",
+    "digest",
     "error_signatures",
     "facts_of",
     "failures",
@@ -141,5 +148,6 @@ __all__ = [
     "split_log",
     "template_of",
     "truncated",
+    "with_spellings",
     "written",
 ]

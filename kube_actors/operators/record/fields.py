@@ -67,6 +67,8 @@ class Difference(NamedTuple):
             return f"{self.key}: all of {self.path} is missing ({self.expected})"
         if isinstance(self.actual, Subtree):
             return f"{self.key}: all of {self.path} is left over ({self.actual})"
+        if isinstance(self.actual, Repeated):
+            return f"{self.key}: {self.path} has {self.actual}, not {self.expected}"
         if self.path == COUNT:
             return f"{self.key}: there are {self.actual}, not {self.expected}"
         actual, expected = truncated(repr(self.actual)), truncated(repr(self.expected))
@@ -86,6 +88,29 @@ class Subtree:
 
     def __repr__(self) -> str:
         return f"{self.fields} fields"
+
+
+@frozen(repr=False)
+class Copy:
+    """Stands for the ``value`` that a field should share with one of another object."""
+
+    value: str
+    key: Key
+    path: str
+
+    def __repr__(self) -> str:
+        return f"{truncated(repr(self.value), _VALUE_MAX // 3)} as in {self.key} {self.path}"
+
+
+@frozen(repr=False)
+class Repeated:
+    """Stands for a list that has an entry so many ``times``."""
+
+    entry: str
+    times: int
+
+    def __repr__(self) -> str:
+        return f"the entry {truncated(self.entry)} {self.times} times"
 
 
 def collapse(differences: Sequence[Difference], actual: State, expected: State) -> list[Difference]:

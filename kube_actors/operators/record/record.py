@@ -82,6 +82,11 @@ def has_time(text: str, given: Collection[str]) -> bool:
     return any(match[0] not in given for match in re.finditer(_TIME, text))
 
 
+def digest(value: bytes) -> str:
+    """Return the hash that stands for a value of a Secret in a record."""
+    return f"#{hashlib.sha256(value).hexdigest()[:8]}"
+
+
 def redact_secret(
     secret: Object, given: Collection[str] = (), revisions: Collection[str] = ()
 ) -> Object:
@@ -91,9 +96,6 @@ def redact_secret(
     may be a password, and so does a time that the user has ``given``. An annotation that is one
     of the run's ``revisions`` is not hashed.
     """
-
-    def digest(value: bytes) -> str:
-        return f"#{hashlib.sha256(value).hexdigest()[:8]}"
 
     def masked(time: re.Match[bytes]) -> bytes:
         return time[0] if time[0].decode() in given else b"*"

@@ -8,7 +8,15 @@ from attrs import Factory, define, evolve, field, frozen
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.campaign import Exempted, Finding, describe_exemptions
 from kube_actors.faults import Evidence
-from kube_actors.operators.judge import Failure, Gap, Mask, exempted_by_mask, without_reported
+from kube_actors.operators.judge import (
+    Failure,
+    Gap,
+    Mask,
+    exempted_by_mask,
+    matched_patterns,
+    unmatched_patterns,
+    without_reported,
+)
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -21,6 +29,7 @@ from kube_actors.operators.record import (
     Timing,
     written,
 )
+from kube_actors.operators.report.wording import describe_unmatched
 from kube_actors.serialization import printable
 
 _LISTED_MAX = 4
@@ -160,6 +169,7 @@ class Verdict:
         accepted: The findings that the user has accepted, which are not among ``findings``.
         exempted: What its runs showed, and why that is no finding. See ``exemptions``.
         gap: Why it is no pass even without findings.
+        matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
     """
 
     fault_free: Record
@@ -183,8 +193,14 @@ class Verdict:
     accepted: list[Diagnosis] = field(factory=list, kw_only=True)
     exempted: set[Exempted] = field(factory=set, kw_only=True, repr=False)
     gap: Gap | None = field(default=None, kw_only=True)
+    matched_patterns: set[str] = field(factory=set, kw_only=True, repr=False)
 
     faultless = OldAttribute()
+
+    def match_patterns(self, record: Record) -> None:
+        """Add the ``matched_patterns`` of a further run."""
+        if self.test:
+            self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
     @property
     def passed(self) -> bool:
@@ -268,7 +284,9 @@ class Verdict:
         """Return the coverage lines on steps, fault-free runs and waits; some may be empty."""
         timing = self.fault_free.timing
         compared = ", ".join(sorted(written(self.fault_free)))
+        unmatched = unmatched_patterns(test, self.fault_free, self.matched_patterns)
         return [
+            *(describe_unmatched(pattern, similar) for pattern, similar in unmatched.items()),
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
             "" if compared or test.steps else _NOTHING_HAPPENED,

@@ -53,6 +53,12 @@ def describe_loss(lost: Loss) -> str:
     return f"{lost.key} was deleted {lost.times} times, not {lost.allowed}: what it held is lost"
 
 
+def describe_unmatched(pattern: str, similar: str) -> str:
+    """Warn of a pattern that ignores nothing; ``similar`` is one that would match, or ""."""
+    advice = f": did you mean {similar!r}?" if similar else ""
+    return f"warning: --ignore {pattern!r} matched nothing in these runs{advice}"
+
+
 def describe_race(key: Key, path: str, values: Sequence[str]) -> str:
     """Describe a field by its value in each fault-free run; "" stands for an absent one."""
     counts = Counter(values).most_common()

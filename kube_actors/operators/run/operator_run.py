@@ -46,6 +46,7 @@ from kube_actors.operators.record import (
     is_write,
     key_of,
     split_log,
+    with_spellings,
 )
 from kube_actors.operators.run.injector import Injector
 from kube_actors.operators.run.observer import Observer, TimedOutput, redact
@@ -164,7 +165,7 @@ class OperatorRun(ClusterRun[Record]):
         else:
             return
         # A crash during the shutdown comes too late for the redaction in ``outcome``.
-        for secret, key in self._observer.secrets.items():
+        for secret, key in with_spellings(self._observer.secrets, text).items():
             text = text.replace(secret, f"‹{key}›")
         self.record.violate("internal-error", text)
 
@@ -327,6 +328,10 @@ class OperatorRun(ClusterRun[Record]):
             text: each for text, each in self._observer.secrets.items() if text not in public
         }
         record.log = self._output.getvalue().decode(errors="replace")
+        texts = [remark.text for remark in record.remarks]
+        texts += [violation.text for violation in record.violations.values()]
+        secrets = with_spellings(secrets, "\n".join((record.log, *texts)))
+        public = with_spellings(public, record.log)
         redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
         record.counts_refusals = not self.real_time or (

@@ -349,6 +349,7 @@ class _Campaign:
         scenario = probe.scenario
         record = probe.record
         self._verdict.exempted.update(probe.exempted)
+        self._verdict.matched_patterns |= probe.matched_patterns
         if probe.skipped:
             self._skipped[probe.skipped].append(scenario.name)
             return

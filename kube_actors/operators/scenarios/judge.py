@@ -43,6 +43,7 @@ class Judge:
         if not record.happened:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
+        verdict.match_patterns(record)
         findings = self._findings(name, Plan(SEED, faults, replay), record)
         if record.moments and not findings:
             verdict.exempted.update(self.references[name].exempted(record))

@@ -33,6 +33,7 @@ from kube_actors.operators.judge import (
     has_consumed,
     index_of_cause,
     is_repaired,
+    matched_patterns,
     obstacles,
     outside_calls,
     unmet_goals,
@@ -70,6 +71,7 @@ class Probe:
         warning: A difference from direct creation that may be intended.
         mask: The mask with what this scenario has taught.
         exempted: What its runs showed, and why that is no finding.
+        matched_patterns: The patterns of ``ignore`` that matched something in the runs so far.
     """
 
     scenario: Scenario
@@ -79,6 +81,7 @@ class Probe:
     warning: Diagnosis | None = None
     mask: Mask | None = None
     exempted: frozenset[Exempted] = frozenset()
+    matched_patterns: frozenset[str] = frozenset()
 
 
 def failures(record: Record) -> list[str]:
@@ -105,6 +108,7 @@ class Prober:
         self._unmet_goal_count = len(obstacles(own, len(test.steps)))
         self._known: Sequence[Diagnosis] = ()
         self._exempted: set[Exempted] = set()
+        self._matched: frozenset[str] = frozenset()
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
@@ -114,7 +118,7 @@ class Prober:
         self._exempted = set()
         try:
             probe = self._probe(scenario)
-            return evolve(probe, exempted=frozenset(self._exempted))
+            return evolve(probe, exempted=frozenset(self._exempted), matched_patterns=self._matched)
         except StepRejected:
             if scenario.name == OWN:
                 raise
@@ -331,6 +335,7 @@ class Prober:
         # A command's forked cluster is older than a new one, which must not decide a finding.
         run = run_once if longer and test.operator.real_time else self._checkpoints.run
         record = run(test, seed, mask=self.mask, timing=timing)
+        self._matched |= matched_patterns(test, record, self._matched)
         if is_reusable:
             self._recent.append((steps, record))
         return record

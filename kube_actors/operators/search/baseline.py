@@ -304,6 +304,7 @@ class Baseline:
             return None, None
         fields = {difference[:2] for difference in self.differences(record, fault_free)}
         fields -= {difference[:2] for difference in self.differences(record, direct)}
+        fields -= {each[:2] for each in verdict.mask.inconsistencies(record, fault_free)}
         if not fields:
             return None, None
         errors, doubtful = compare_paths(fault_free, direct, verdict.mask)
@@ -395,6 +396,7 @@ class Baseline:
         """Add a run's violations to the verdict's findings or warnings, once per invariant."""
         verdict = self.verdict
         verdict.exempted.update(exempted_in(record, verdict.mask))
+        verdict.match_patterns(record)
         for name in record.violations:
             diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
             if all(finding.invariant != name for finding in diagnoses):

@@ -282,6 +282,7 @@ class _Runs:
         if not record.happened:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
+        verdict.match_patterns(record)
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
         verdict.covered.update(happened)
         if plan.origin == "seed":

@@ -1,0 +1,158 @@
+"""Generated values that an operator copies to several objects. Pure.
+
+Such a value differs between any two runs, so it is masked. But if its copies agree in every
+fault-free run, as the password of a server and that of its client do, they must after a fault too.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from kube_actors.operators.judge.names import Names
+from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.provenance import is_assigned
+from kube_actors.operators.record import (
+    Copy,
+    Difference,
+    Key,
+    Record,
+    digest,
+    fields_of,
+    find_volatile,
+    has_time,
+    is_annotation,
+    is_custom,
+    written,
+)
+
+Field = tuple[Key, str]
+Copies = frozenset[tuple[Field, ...]]
+"""The groups of fields, by alias and path, that hold one generated value."""
+
+_LENGTH_MIN = 8
+"""Shorter values may be equal by chance."""
+_DIGITS = re.compile(r"\d+")
+
+
+class _Value(NamedTuple):
+    """A field's ``text`` is None in a Secret, of whose values a record has only the ``hash``."""
+
+    hash: str
+    text: str | None
+
+
+def find_copies(records: Sequence[Record], names: Names) -> Copies:
+    """Find the fields of several objects that have one value in each run, and a new one in each."""
+    ends = [_End(record, names) for record in records]
+    groups: dict[tuple[str, ...], list[Field]] = defaultdict(list)
+    for field in sorted(ends[0].values):
+        if all(field in end.values for end in ends):
+            groups[tuple(end.values[field].hash for end in ends)].append(field)
+    return frozenset(
+        tuple(fields)
+        for hashes, fields in groups.items()
+        if len(set(hashes)) == len(ends) and len({key for key, _ in fields}) > 1
+        if all(_is_generated(field, ends) for field in fields)
+    )
+
+
+def diverged_copies(
+    copies: Copies, record: Record, expected: Record, names: Names, ignored: Collection[str]
+) -> Iterator[Difference]:
+    """Yield the copies that agree at the end of ``expected``, but not at that of ``record``."""
+    keys = {key for group in copies for key, _ in group}
+    values, usual = (_End(run, names, keys).values if keys else {} for run in (record, expected))
+    for group in sorted(copies):
+        fields = [
+            (key, path)
+            for key, path in group
+            if (key, path) in values and (key, path) in usual and not is_ignored(key, path, ignored)
+        ]
+        if len({usual[field].hash for field in fields}) == 1:
+            yield from _disagreements({field: values[field] for field in fields})
+
+
+def _disagreements(values: dict[Field, _Value]) -> Iterator[Difference]:
+    """Compare each object with the first.
+
+    One write sets all fields of an object, so no fault parts them: if they differ, as a first and a
+    latest id may, then the operator means it, and any of them may be the copy.
+    """
+    hashes: dict[Key, set[str]] = defaultdict(set)
+    for (key, _), value in values.items():
+        hashes[key].add(value.hash)
+    is_secret = any(value.text is None for value in values.values())
+    shown = {field: value.hash if is_secret else str(value.text) for field, value in values.items()}
+    source, *others = values
+    for key, path in others:
+        if hashes[key].isdisjoint(hashes[source[0]]):
+            yield Difference(key, path, shown[key, path], Copy(shown[source], *source))
+
+
+def _is_generated(field: Field, ends: Sequence["_End"]) -> bool:
+    """Check that neither the clock nor the cluster is the reason why a field differs between runs.
+
+    Times, revisions, counters and addresses differ only in their digits.
+    """
+    values = [end.values[field] for end in ends]
+    if any(end.is_issued(value) for end, value in zip(ends, values, strict=True)):
+        return False
+    texts = [value.text for value in values if value.text is not None]
+    if any(len(text) < _LENGTH_MIN or has_time(text, ()) for text in texts):
+        return False
+    return not texts or 2 * len({_DIGITS.sub("0", text) for text in texts}) > len(texts)
+
+
+class _End:
+    """The strings in the objects that an operator wrote, or in those with the aliases ``keys``."""
+
+    def __init__(self, record: Record, names: Names, keys: Collection[Key] = ()) -> None:
+        self._objects = record.objects
+        self._aliases = names.aliases(self._objects)
+        resources = written(record)
+        counts = Counter(self._aliases[key] for key in record.end)
+        self.values: dict[Field, _Value] = {}
+        for key, obj in record.end.items():
+            alias = self._aliases[key]
+            if counts[alias] == 1 and (alias in keys if keys else key.resource in resources):
+                for path, text in fields_of(obj):
+                    if isinstance(text, str) and _may_be_copy(key, path):
+                        self.values[alias, path] = _read(key, path, text)
+
+    def is_issued(self, value: _Value) -> bool:
+        """Check whether a value is, or mentions, a UID, a generated name or an address."""
+        if value.text is None:
+            return any(digest(word.encode()) == value.hash for word in self._issued)
+        return any(word in value.text for word in self._issued if len(word) >= _LENGTH_MIN)
+
+    @cached_property
+    def _issued(self) -> set[str]:
+        words = {key.name for key, alias in self._aliases.items() if key.name != alias.name}
+        for key, obj in self._objects.items():
+            words |= {
+                str(value)
+                for path, value in fields_of(obj)
+                if path == ".metadata.uid"
+                or (is_assigned(key, path) and not path.startswith(".metadata."))
+            }
+        return words
+
+
+def _may_be_copy(key: Key, path: str) -> bool:
+    """Leave out what describes a write, such as the id of a reconciliation, and past states."""
+    if path.startswith(".status."):
+        return is_custom(key) and "[" not in path and not is_annotation(path)
+    if path.startswith(".metadata."):
+        return path.startswith(".metadata.labels.")
+    return not is_annotation(path)
+
+
+def _read(key: Key, path: str, text: str) -> _Value:
+    """Return a field's value. A text that has a single UUID, such as a file, stands for that."""
+    if key[:2] == ("", "secrets") and path.startswith(".data."):
+        return _Value(text, None)
+    uuids = [found for found in find_volatile(text) if not has_time(found, ())]
+    text = uuids[0] if len(uuids) == 1 else text
+    return _Value(digest(text.encode()), text)

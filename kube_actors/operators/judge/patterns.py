@@ -1,0 +1,65 @@
+"""The user's patterns of fields and files to ignore, and what they match. Pure."""
+
+from collections.abc import Collection, Iterator
+from difflib import get_close_matches
+from fnmatch import fnmatchcase
+from glob import escape
+
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import VOLUME_FILES, Key, Record, fields_of
+
+_SIMILARITY_MIN = 0.85
+
+
+def is_ignored(key: Key, path: str, patterns: Collection[str]) -> bool:
+    """Check whether one of the patterns matches a field."""
+    return any(fnmatchcase(key.resource + path, pattern) for pattern in patterns)
+
+
+def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
+    """Return the patterns that match something in a run, except those that are ``known`` to."""
+    return {
+        pattern
+        for pattern in _patterns(test)
+        if pattern not in known
+        and any(fnmatchcase(subject, pattern) for subject in _subjects(record, pattern))
+    }
+
+
+def unmatched_patterns(
+    test: OperatorTest, fault_free: Record, matched: Collection[str]
+) -> dict[str, str]:
+    """Map each pattern that matched in no run to a similar one that would, or to ""."""
+    matched = {*matched, *matched_patterns(test, fault_free, matched)}
+    return {
+        pattern: _near_miss(pattern, sorted(set(_subjects(fault_free, pattern))))
+        for pattern in _patterns(test)
+        if pattern not in matched
+    }
+
+
+def _patterns(test: OperatorTest) -> list[str]:
+    return [*test.ignore, *(VOLUME_FILES + pattern for pattern in test.ignored_files)]
+
+
+def _subjects(record: Record, pattern: str) -> Iterator[str]:
+    """Yield the files, or the fields that a resource ever had, as ``pattern`` would name them."""
+    if pattern.startswith(f"{VOLUME_FILES}/"):
+        yield from (VOLUME_FILES + path for path in record.files)
+        return
+    resource = pattern.partition(".")[0]
+    is_literal = escape(resource) == resource
+    versions = ((change.key, change.before) for change in record.changes)
+    for key, obj in (*record.end.items(), *versions):
+        if key.resource == resource or not is_literal:
+            yield from (key.resource + path for path, _ in fields_of(obj))
+
+
+def _near_miss(pattern: str, subjects: list[str]) -> str:
+    """Try the mistakes in turn: a whole subtree, brackets that are meant literally, a typo."""
+    for stem in (pattern, pattern.replace("[", "[[]")):
+        for candidate in (stem, f"{stem}.*", f"{stem.rstrip('/')}/*", f"{stem}[[]*"):
+            if any(fnmatchcase(subject, candidate) for subject in subjects):
+                return candidate
+    similar = get_close_matches(pattern, subjects, 1, _SIMILARITY_MIN)
+    return escape(similar[0]) if similar else ""

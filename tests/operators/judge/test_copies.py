@@ -1,0 +1,72 @@
+"""Which fields count as copies of one generated value, and how their difference reads."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from kube_actors.operators import Key, Mask, Record
+from kube_actors.operators.record import digest
+from tests.operators.records import CONFIG, WIDGET, data, status, writing
+
+SECRET = Key("", "secrets", "n", "login")
+TOKENS = [f"{letter}Xq7mPz2w" for letter in "abcd"]
+UUIDS = [f"{letter * 8}-0000-4000-8000-00000000000a" for letter in "abcd"]
+Scenario = Callable[[str, str], Record]
+
+
+def differences(scenario: Scenario, values: list[str], *ignored: str) -> list[str]:
+    """Judge a run in which two fields differ, which were equal in two fault-free runs."""
+    runs = [scenario(value, value) for value in values[:2]]
+    return list(map(str, Mask(ignored).learn(*runs).compare(scenario(*values[2:]), runs[0])))
+
+
+def beside(fields: Callable[[str], Any], key: Key = WIDGET) -> Scenario:
+    return lambda one, other: writing(data(id=one), (key, fields(other)))
+
+
+IN_STATUS = beside(lambda value: {"status": {"id": value}})
+
+
+def test_a_plain_copy_of_a_secret_is_compared_and_not_shown() -> None:
+    scenario = beside(lambda value: {"data": {"id": digest(value.encode())}}, SECRET)
+    copy, hashed = (digest(token.encode()) for token in TOKENS[2:])
+    assert differences(scenario, TOKENS) == [
+        f"{SECRET}: .data.id is '{hashed}', not '{copy}' as in {CONFIG} .data.id"
+    ]
+
+
+def test_a_uuid_is_found_in_a_longer_text() -> None:
+    assert differences(beside(lambda value: {"spec": {"conf": f"id = {value}\n"}}), UUIDS)
+
+
+@pytest.mark.parametrize(
+    ("values", "count"),
+    [(TOKENS, 1), ([f"login@41{n}" for n in range(4)], 0), (["ab", "cd", "ef", "gh"], 0)],
+)
+def test_revisions_and_short_values_are_no_copies(values: list[str], count: int) -> None:
+    assert len(differences(IN_STATUS, values)) == count
+
+
+def test_an_ignored_copy_may_differ() -> None:
+    assert not differences(IN_STATUS, TOKENS, "widgets.status.id")
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        beside(lambda value: {"metadata": {"annotations": {"trace": value}}}),
+        beside(lambda value: {"status": {"past": [{"id": value}]}}),
+        beside(lambda value: {"metadata": {"uid": value}, "spec": {"id": value}}),
+        lambda one, other: writing(status(first=one, last=other)),
+        lambda one, other: writing(data(id=one), status(first=one, last=other)),
+    ],
+    ids=["annotation", "list in a status", "uid", "one object", "one of two fields"],
+)
+def test_fields_that_need_not_agree(scenario: Scenario) -> None:
+    assert not differences(scenario, UUIDS)
+
+
+def test_fields_that_differ_in_one_fault_free_run_are_no_copies() -> None:
+    runs = [IN_STATUS(UUIDS[one], UUIDS[other]) for one, other in ((0, 0), (1, 1), (2, 3))]
+    assert not Mask().learn(*runs).compare(IN_STATUS(UUIDS[3], UUIDS[2]), runs[0])

@@ -1,0 +1,47 @@
+"""A pattern of ``ignore`` that matches nothing is named, with the one that was likely meant."""
+
+import pytest
+from attrs import evolve
+
+from kube_actors.operators import Command, Mask, OperatorTest, Verdict
+from tests.operators.records import data, status, writing
+
+
+def verdict_with(pattern: str) -> Verdict:
+    ready = [{"type": "Ready", "status": "True"}]
+    record = writing(data(early="1"), data(size="1"), status(conditions=ready, zones=["a"]))
+    test = OperatorTest(Command("true", skip_idle=False), steps="wait 1s", ignore=pattern)
+    return Verdict(evolve(record, files={"/data/cache/a": "#1"}), Mask(test.ignore), test=test)
+
+
+def warnings(verdict: Verdict) -> list[str]:
+    return [line for line in verdict.coverage if "--ignore" in line]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "meant"),
+    [
+        ("configmaps.data", "configmaps.data.*"),
+        ("configmaps.data.sise", "configmaps.data.size"),
+        ("widgets.status.zones", "widgets.status.zones[[]*"),
+        ("widgets.status.conditions[Ready].status", "widgets.status.conditions[[]Ready].status"),
+        ("volume-files/data/cache", "volume-files/data/cache/*"),
+    ],
+)
+def test_a_near_miss_is_suggested_and_matches(pattern: str, meant: str) -> None:
+    (warning,) = warnings(verdict_with(pattern))
+    assert warning.endswith(f"did you mean {meant!r}?")
+    assert not warnings(verdict_with(meant))
+
+
+@pytest.mark.parametrize("pattern", ["configmaps.data.early", "*.size"])
+def test_a_pattern_that_matches_at_any_time_has_no_warning(pattern: str) -> None:
+    assert not warnings(verdict_with(pattern))
+
+
+def test_a_field_that_only_a_fault_brings_counts_as_a_match() -> None:
+    verdict = verdict_with("widgets.status.attempts")
+    (warning,) = warnings(verdict)
+    assert "did you mean" not in warning
+    verdict.match_patterns(writing(status(attempts=2)))
+    assert not warnings(verdict)
