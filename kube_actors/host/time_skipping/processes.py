@@ -60,6 +60,7 @@ class Process:
         cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
         has_run: Whether it has run since its descriptors were last read.
         has_connected: Whether it has called ``connect`` since then.
+        may_have_loaded: Whether it has run since its code was last looked at.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
@@ -70,6 +71,7 @@ class Process:
         self.cpu_clock = ~pid << 3 | 2
         self.cpu_ns, self.has_run, self.has_connected = -1, True, False
         self.is_shifted = self.shares_memory = False
+        self.may_have_loaded = True
         self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
 

@@ -85,7 +85,7 @@ class Registers:
 
 
 def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
-    """Have a thread that has stopped at its birth make a system call, and return the result."""
+    """Have a thread that has stopped outside a system call make one, and return the result."""
     saved, registers = Registers(thread), Registers(thread)
     mask, blocked = ctypes.c_long(), ctypes.c_long(-1)
     request(_GETSIGMASK, thread, ctypes.addressof(mask), 8)

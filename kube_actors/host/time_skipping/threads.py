@@ -102,7 +102,7 @@ class Thread:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
         words = line.split()
         call, arguments = int(words[0]), tuple(int(word, 16) for word in words[1:8])
-        status = self._status()
+        status = self.status()
         # Any call can wait for a disk or a lock of the kernel, or have stopped for the tracer.
         if (state := field(status, b"State")) not in (b"S", b"Z"):
             return WORKING
@@ -131,7 +131,13 @@ class Thread:
         self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
         self._sleeps = int(field(status, _SLEEPS))
 
-    def _status(self) -> bytes:
+    def stands_at(self) -> int | None:
+        """Return the address of its next instruction, or None if it runs."""
+        last = os.pread(self._files[0], 256, 0).split()[-1]
+        return None if last == b"running" else int(last, 16)
+
+    def status(self) -> bytes:
+        """Return its file ``status`` in /proc."""
         return os.pread(self._files[2], 16384, 0)
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
@@ -196,7 +202,7 @@ class Thread:
         if is_expiring and arguments == self._last[0]:
             self._time_out(registers)
             return
-        wait, status = self._last[1], self._status()
+        wait, status = self._last[1], self.status()
         if not self._is_last(call, arguments, status, sleeps_max):
             self._begin(call, arguments, status)
         elif wait.left_at and wait.due_ns != NEVER and result != -errno.EINTR:
@@ -209,6 +215,10 @@ class Thread:
         is_over = result == -errno.EINTR and self._was_paused
         is_handled = is_delivery and int(field(status, b"SigCgt"), 16) >> (number - 1) & 1
         self._goes_on = self._last[1].result is not None and not (is_over or is_handled)
+
+    def discount_stops(self) -> None:
+        """Do not take the stops since ``stopped`` for waits of its own."""
+        self._sleeps = int(field(self.status(), _SLEEPS))
 
     def _time_out(self, registers: ptrace.Registers) -> None:
         wait, self._last, self._goes_on = self._last[1], ((), WORKING), False

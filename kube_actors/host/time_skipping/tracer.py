@@ -131,7 +131,7 @@ class Tracer:
                 return WORKS
             if cpu_ns == process.cpu_ns:
                 continue
-            process.cpu_ns, process.has_run = cpu_ns, True
+            process.cpu_ns, process.has_run, process.may_have_loaded = cpu_ns, True, True
             for thread in self._tree.threads[pid].values():
                 if hold := thread.read().hold:
                     process.cpu_ns = -1
@@ -170,6 +170,8 @@ class Tracer:
         limits = (w.due_ns + min(int(w.length_ns * _SLACK_SHARE), _SLACK_MAX_NS) for w in waits)
         if (limit_ns := min(exact_ns, min(limits, default=NEVER))) == NEVER:
             return _ASKED  # Only something from outside can wake a thread.
+        if hold := tree.follow_counters():
+            return hold
         if not self._all_still_sleep():
             return WORKS
         reached = [due for due in (exact_ns, *(wait.due_ns for wait in waits)) if due <= limit_ns]

@@ -5,6 +5,7 @@ import signal
 from contextlib import suppress
 
 from kube_actors.host.time_skipping import ptrace, readings, seccomp
+from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
 from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT, FileTimes
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
@@ -33,6 +34,7 @@ class Tree:
         self._foreign = frozenset(self.root.descriptors().values())
         self.timers, self.file_times = Timers(self.processes.values), FileTimes()
         self.descriptors = Descriptors(root, self._foreign, self._traced)
+        self.counters = CycleCounters(self._call_in)
         while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
             for number in unknown:
                 self._seize(number)
@@ -59,6 +61,19 @@ class Tree:
         except ChildProcessError:
             pass
         return had_any
+
+    def follow_counters(self) -> str:
+        """Prepare the cycle counters for a jump, and return what holds the clock, or "".
+
+        The root is left as it is, because it goes on without the tracer.
+        """
+        for process in self.processes.values():
+            is_own = process.is_shifted and not process.shares_memory and process is not self.root
+            if process.may_have_loaded and is_own:
+                if hold := self.counters.follow(process, self.threads[process.pid].values()):
+                    return hold
+                process.may_have_loaded = False
+        return ""
 
     def kill_descendants(self) -> None:
         """End every process but the root, and wait for that."""
@@ -89,6 +104,31 @@ class Tree:
         except (OSError, ValueError):
             pass  # It has been killed, or holds the clock because it cannot be inspected.
         ptrace.resume(request, number, signalled if is_delivery else 0)
+
+    def _call_in(self, thread: Thread, call: int, arguments: tuple[int, ...]) -> int | None:
+        """Have a sleeping thread make a system call and sleep on. None if it stops for more."""
+        number, process = thread.number, thread.process
+        ptrace.request(ptrace.INTERRUPT, number)
+        status = os.waitpid(number, ptrace.ALL_CHILDREN)[1]
+        if status >> 8 != ptrace.STOP_EVENT << 8 | signal.SIGTRAP:
+            self._handle(number, status)
+            return None
+        process.cpu_ns = -1
+        try:
+            thread.stopped(signal.SIGTRAP, is_delivery=False)
+            result = ptrace.inject(number, process.clocks.syscall_at, call, *arguments)
+            thread.discount_stops()
+            # The kernel restarts the interrupted wait only on its way out of another such stop.
+            ptrace.request(ptrace.INTERRUPT, number)
+            ptrace.request(ptrace.CONT, number)
+            self._handle(*os.waitpid(number, ptrace.ALL_CHILDREN))
+        except ptrace.ThreadEnded:
+            self._remove(number)
+            return None
+        except (OSError, ValueError):
+            ptrace.resume(ptrace.CONT, number, 0)
+            return None
+        return result
 
     def _stopped_in_call(self, thread: Thread, event: int) -> int:
         process = thread.process
@@ -164,6 +204,7 @@ class Tree:
             del self.threads[number]
             self.timers.forget(process)
             self.descriptors.forget(process)
+            self.counters.forget(process)
             process.close()
         elif thread := self._by_number.pop(number, None):
             self.threads[thread.process.pid].pop(number).close()

@@ -155,6 +155,7 @@ class ShiftedClocks:
     Attributes:
         adjustment: The skew and drift of the process.
         syscall_at: The address of a ``syscall`` instruction in the process.
+        skipped_at: The address of the skipped time.
     """
 
     def __init__(self, pid: int, parent: "ShiftedClocks | None" = None) -> None:
@@ -166,7 +167,7 @@ class ShiftedClocks:
             raise
         self._selected = found[_SELECTOR]
         self.adjustment = Adjustment(*_ADJUSTMENT.unpack_from(found, _ADJUSTMENTS + self._selected))
-        self.syscall_at = self._stub + _SYSCALL
+        self.syscall_at, self.skipped_at = self._stub + _SYSCALL, self._stub + _SKIPPED
 
     def _inherit(self, parent: "ShiftedClocks") -> bytes:
         """Return the stub and its data if they are where the parent has them, or else nothing."""
@@ -192,7 +193,7 @@ class ShiftedClocks:
 
     def skip_to(self, skipped_ns: int) -> None:
         """Put all clocks this far ahead of the machine's. No thread of the process may run."""
-        os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self._stub + _SKIPPED)
+        os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self.skipped_at)
 
     def adjust(self, adjustment: Adjustment) -> None:
         """Set skew and drift. The unused copy is written and then selected, so none reads half."""
@@ -213,6 +214,10 @@ class ShiftedClocks:
         if len(data) < size:
             raise OSError("the address is not mapped")
         return data
+
+    def read_some(self, address: int, size: int) -> bytes:
+        """Read up to ``size`` bytes, as far as they are mapped."""
+        return os.pread(self._memory, size, address)
 
     def write(self, address: int, data: bytes) -> None:
         """Write to the process's memory, even if that is read-only."""
