@@ -1,4 +1,4 @@
-"""What an idle server costs on skipped time: cluster seconds per CPU second, and the tracer's share.
+"""An idle server on skipped time: cluster seconds per CPU second, and the tracer's share.
 
     python -m benchmarks.simulation.tracer_cost [--against CHECKOUT] [--seconds N] [SERVER…]
 

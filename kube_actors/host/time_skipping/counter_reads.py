@@ -8,7 +8,7 @@ are an instruction if every valid decoding from 15 earlier positions arrives at 
 import re
 from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import Final
 
 from kube_actors.host.time_skipping.executables import Bytes
 from kube_actors.host.time_skipping.instructions import (
@@ -33,15 +33,20 @@ Window = tuple[Instruction, ...]
 """Successive instructions that read the counter, fill a jump, and are entered only at the first."""
 
 
-class Reads(NamedTuple):
-    """The reads in some code. If it is not ``complete``, one of them has no room for a jump."""
+def window_at(code: Bytes, start: int, end: int) -> Window:
+    """Decode a window again, whose bounds are known."""
+    window = []
+    while instruction := decode(code[start:end], start):
+        window.append(instruction)
+        start = instruction.end
+    return tuple(window)
 
-    windows: list[Window]
-    complete: bool
 
+def find_reads(code: Bytes, parts: Iterable[range]) -> tuple[list[Window], bool]:
+    """Return the windows in the ``parts`` of ``code``, and whether every read there has one.
 
-def find_reads(code: Bytes, parts: Iterable[range]) -> Reads:
-    """Search the ``parts`` of ``code``, each of which begins with an instruction."""
+    Each part must begin with an instruction.
+    """
     windows: list[Window] = []
     complete = True
     for part in parts:
@@ -57,7 +62,7 @@ def find_reads(code: Bytes, parts: Iterable[range]) -> Reads:
                 taken = window[-1].end
             else:
                 complete = False
-    return Reads(windows, complete)
+    return windows, complete
 
 
 def _surroundings(code: Bytes, part: range, read: int) -> tuple[list[Instruction], set[int]] | None:
@@ -89,7 +94,8 @@ def _surroundings(code: Bytes, part: range, read: int) -> tuple[list[Instruction
         return None
     certain = sorted(set(paths[0]).intersection(*paths))
     around = certain + run(certain[-1].end, min(read + _NEAR, part.stop))
-    if sum(bool(_TYPICAL.match(instruction.code)) for instruction in around) < _TYPICAL_MIN:
+    typical = sum(bool(_TYPICAL.match(instruction.code)) for instruction in around)
+    if typical < _TYPICAL_MIN and read - part.start > _NEAR:
         return None
     return around, {each.target for each in known.values() if each and each.target is not None}
 

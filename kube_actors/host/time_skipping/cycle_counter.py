@@ -9,15 +9,15 @@ instead, but that is slow, and resets the handler of SIGSEGV in a thread that bl
 import mmap
 import os
 import struct
-from collections.abc import Callable, Collection, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Collection
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import Final
 
-from kube_actors.host.time_skipping import executables
 from kube_actors.host.time_skipping.counter_code import Frequency, adder, detours
-from kube_actors.host.time_skipping.counter_reads import Reads, Window, find_reads
+from kube_actors.host.time_skipping.counter_reads import Window
+from kube_actors.host.time_skipping.mapped_code import Code, Mapping, Searches, mappings
 from kube_actors.host.time_skipping.processes import Process, field, read_file
+from kube_actors.host.time_skipping.search_cache import SearchCache
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.waits import WORKS
 
@@ -33,80 +33,31 @@ Caller = Callable[[Thread, int, tuple[int, ...]], int | None]
 """Has a sleeping thread make a system call, and returns the result, or None if it has woken."""
 
 
-class _Mapping(NamedTuple):
-    """A line of /proc/PID/maps."""
-
-    addresses: range
-    rights: bytes
-    offset: int
-    file: tuple[bytes, int]
-    path: str
-
-    @property
-    def origin(self) -> int:
-        """The address that the file's first byte would have."""
-        return self.addresses.start - self.offset
-
-
-class _Code(NamedTuple):
-    """The reads in a mapping, by their positions in the file, and the unused bytes at its end."""
-
-    reads: Reads
-    spare: int
-
-
 class _Woken(Exception):
     """A thread runs, so the code cannot be changed now."""
 
 
-def _mappings(pid: int) -> Iterator[_Mapping]:
-    with open(f"/proc/{pid}/maps", "rb") as file:
-        lines = file.read().splitlines()
-    for line in lines:
-        addresses, rights, offset, device, inode, *path = line.split(None, 5)
-        start, stop = (int(address, 16) for address in addresses.split(b"-"))
-        name = os.fsdecode(b"".join(path))
-        yield _Mapping(range(start, stop), rights, int(offset, 16), (device, int(inode)), name)
-
-
-def _open(pid: int, mapping: _Mapping) -> int | None:
-    """Open the file of a mapping. The first way needs root, and the next two a name."""
-    own, name = f"/proc/{pid}", f"{mapping.addresses.start:x}-{mapping.addresses.stop:x}"
-    with suppress(OSError):
-        return os.open(f"{own}/map_files/{name}", os.O_RDONLY)
-    for path in (f"{own}/root{mapping.path}", mapping.path, f"{own}/exe"):
-        with suppress(OSError):
-            if os.stat(path).st_ino == mapping.file[1]:
-                return os.open(path, os.O_RDONLY)
-    return None
-
-
-def _search(file: executables.Bytes, mapped: range) -> _Code:
-    try:
-        parts, spare = executables.code_ranges(file), executables.spare_bytes(file, mapped)
-    except (struct.error, IndexError, TypeError):
-        parts, spare = [mapped], 0
-    stop = min(mapped.stop, len(file))
-    inside = (range(max(part.start, mapped.start), min(part.stop, stop)) for part in parts)
-    return _Code(find_reads(file, filter(None, inside)), spare)
-
-
 class _Progress:
-    """What has been done for one program of one process."""
+    """What has been done for one program of one process.
+
+    Attributes:
+        size: How much code its libraries had when they were last changed.
+        rooms: Where the added code goes, for each mapping whose change is still to be finished.
+    """
 
     def __init__(self, process: Process) -> None:
         self.clocks, self.size, self.hold = process.clocks, b"", ""
-        self.rooms: dict[_Mapping, int] = {}
+        self.rooms: dict[Mapping, int] = {}
         vector = dict(struct.iter_unpack("<QQ", read_file(f"/proc/{process.pid}/auxv")))
         self.loader: int = vector.get(_LOADER, 0)
 
 
 class CycleCounters:
-    """The code of all processes, and what has been found in each file."""
+    """Changes the code of all processes."""
 
-    def __init__(self, call: Caller) -> None:
+    def __init__(self, call: Caller, earlier: SearchCache) -> None:
         self._call, self._frequency = call, Frequency()
-        self._found: dict[tuple[object, ...], _Code] = {}
+        self._searches = Searches(earlier)
         self._progress: dict[int, _Progress] = {}
 
     def forget(self, process: Process) -> None:
@@ -119,7 +70,7 @@ class CycleCounters:
             progress = self._progress.get(process.pid)
             if not progress or progress.clocks is not process.clocks:
                 progress = self._progress[process.pid] = _Progress(process)
-            size = field(next(iter(threads)).status(), b"VmLib")
+            size = field(process.status or next(iter(threads)).status(), b"VmLib")
             if size != progress.size:
                 progress.hold = self._change_all(process, threads, progress)
                 progress.size = size
@@ -133,68 +84,44 @@ class CycleCounters:
     def _change_all(
         self, process: Process, threads: Collection[Thread], progress: _Progress
     ) -> str:
-        mappings, hold = list(_mappings(process.pid)), ""
+        mapped, hold = list(mappings(process.pid)), ""
         # The loader counts cycles only for its statistics, and is in almost every process.
-        loader = next((each.file for each in mappings if each.addresses[0] == progress.loader), 0)
-        for mapping in mappings:
+        loader = next((each.file for each in mapped if each.addresses[0] == progress.loader), None)
+        for mapping in mapped:
             if mapping.rights[2:] != b"xp" or not mapping.file[1] or mapping.file == loader:
                 continue
-            origin, code = self._code(process, mapping)
-            windows = [each for each in code.reads.windows if _is_intact(process, origin, each)]
-            is_done = not windows or self._change(
-                process, threads, progress, mapping, origin, code._replace(reads=Reads(windows, True))
-            )
-            if not (is_done and code.reads.complete):
-                name = os.path.basename(mapping.path)
-                hold = _UNCHANGED.format(process.name, f"in {name}")
+            code = self._searches.code(process, mapping)
+            if not (self._change(process, threads, mapping, code) and code.is_complete):
+                hold = _UNCHANGED.format(process.name, f"in {os.path.basename(mapping.path)}")
         return hold
 
-    def _code(self, process: Process, mapping: _Mapping) -> tuple[int, _Code]:
-        """Return the reads in a mapping, and the address from which their positions count."""
-        start, size = mapping.addresses.start, len(mapping.addresses)
-        if (descriptor := _open(process.pid, mapping)) is None:  # It has been deleted.
-            memory = process.clocks.read_some(start, size)
-            return start, _Code(find_reads(memory, [range(len(memory))]), 0)
-        try:
-            status = os.fstat(descriptor)
-            key = (mapping.file, status.st_ctime_ns, mapping.offset, size)
-            if not status.st_size:
-                return start, _Code(Reads([], True), 0)
-            if key not in self._found:
-                with mmap.mmap(descriptor, 0, prot=mmap.PROT_READ) as file:
-                    self._found[key] = _search(file, range(mapping.offset, mapping.offset + size))
-        finally:
-            os.close(descriptor)
-        return mapping.origin, self._found[key]
-
     def _change(
-        self,
-        process: Process,
-        threads: Collection[Thread],
-        progress: _Progress,
-        mapping: _Mapping,
-        origin: int,
-        code: _Code,
+        self, process: Process, threads: Collection[Thread], mapping: Mapping, code: Code
     ) -> bool:
         """Redirect the reads of one mapping. Return False if there is no room. Raises _Woken."""
-        clocks, windows = process.clocks, code.reads.windows
+        origin, rooms = mapping.addresses.start - code.start, self._progress[process.pid].rooms
+        if not (windows := [each for each in code.windows if _is_intact(process, origin, each)]):
+            return True
+        clocks = process.clocks
         function = adder(clocks.skipped_at, process.shared.skipped_ns, self._frequency.scaled)
-        size = len(detours(windows, function, windows[0][0].start)[0])
-        if size <= code.spare:
-            room = mapping.addresses.stop - size
-        elif not (room := progress.rooms.get(mapping) or self._allocate(threads, mapping, size)):
-            return False
-        progress.rooms[mapping] = room
         try:
+            size = len(detours(windows, function, windows[0][0].start)[0])
+            if size <= code.spare:
+                rooms[mapping] = mapping.addresses.stop - size
+            elif not rooms.get(mapping):
+                rooms[mapping] = self._allocate(threads, mapping, size)
+            if not (room := rooms[mapping]):
+                return False
             added, jumps = detours(windows, function, room - origin)
         except OverflowError:
             return False
         clocks.write(room, added)
-        _replace(process, threads, {origin + w[0].start: j for w, j in zip(windows, jumps)})
-        del progress.rooms[mapping]
+        starts = (origin + window[0].start for window in windows)
+        _replace(process, threads, dict(zip(starts, jumps, strict=True)))
+        del rooms[mapping]
         return True
 
-    def _allocate(self, threads: Collection[Thread], near: _Mapping, size: int) -> int:
+    def _allocate(self, threads: Collection[Thread], near: Mapping, size: int) -> int:
         """Map memory for code in the nearest gap, and return its address or 0."""
         awake = [thread for thread in threads if not thread.is_paused]
         if not awake:
@@ -202,7 +129,7 @@ class CycleCounters:
         # Were the process killed meanwhile, a wait for its first thread alone would never end.
         thread = max(awake, key=lambda each: each.number != each.process.pid)
         size += -size % mmap.PAGESIZE
-        used = [range(_LOWEST), *(each.addresses for each in _mappings(thread.process.pid))]
+        used = [range(_LOWEST), *(each.addresses for each in mappings(thread.process.pid))]
         gaps = [
             above.start - size if above.start <= near.addresses.start else below.stop
             for below, above in pairwise(used)

@@ -42,6 +42,14 @@ def packed(time_ns: int, unit_ns: int = 1) -> bytes:
     return _PAIR.pack(seconds, rest_ns // unit_ns)
 
 
+def unpacked(data: bytes, unit_ns: int = 1) -> int:
+    """Undo ``packed``. Raises ValueError if the kernel would reject it."""
+    seconds, fraction = _PAIR.unpack(data)
+    if seconds < 0 or not 0 <= fraction * unit_ns < SECOND:
+        raise ValueError("the time is out of range")
+    return int(seconds * SECOND + fraction * unit_ns)
+
+
 class SharedClock:
     """The machine's clocks, plus all the time that has been skipped."""
 
@@ -58,6 +66,9 @@ class Process:
 
     Attributes:
         cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
+        counted_ns: The CPU time that readings of its threads have shown, in all.
+        uncounted_ns: The rest of its CPU time when all were last read, or None.
+        status: The file ``status`` in /proc of the thread that was read last, if known.
         has_run: Whether it has run since its descriptors were last read.
         has_connected: Whether it has called ``connect`` since then.
         may_have_loaded: Whether it has run since its code was last looked at.
@@ -71,7 +82,8 @@ class Process:
         self.cpu_clock = ~pid << 3 | 2
         self.cpu_ns, self.has_run, self.has_connected = -1, True, False
         self.is_shifted = self.shares_memory = False
-        self.may_have_loaded = True
+        self.may_have_loaded, self.counted_ns, self.status = True, 0, b""
+        self.uncounted_ns: int | None = None
         self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
 
@@ -126,10 +138,7 @@ class Process:
 
     def read_time(self, address: int, unit_ns: int = 1) -> int:
         """Read a ``timespec``, or with a unit of 1,000 a ``timeval``. Raises ValueError too."""
-        seconds, fraction = _PAIR.unpack(self.clocks.read(address, _PAIR.size))
-        if seconds < 0 or not 0 <= fraction * unit_ns < SECOND:
-            raise ValueError("the time is out of range")
-        return int(seconds * SECOND + fraction * unit_ns)
+        return unpacked(self.clocks.read(address, _PAIR.size), unit_ns)
 
     def borrow(self, descriptor: int) -> int:
         """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from kube_actors.host.forking import close_on_fork
+from kube_actors.host.time_skipping.search_cache import table_address
 from kube_actors.host.time_skipping.vdso import ShiftedClocks, shifting_obstacle
 
 _SET_PTRACER: Final = 0x59616D61
@@ -70,7 +71,7 @@ class Session:
         with theirs:
             theirs.settimeout(None)
             self._tracer = subprocess.Popen(
-                _helper("tracer", str(theirs.fileno())),
+                _helper("tracer", f"{theirs.fileno()}, {table_address()}"),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=[theirs.fileno()],
@@ -140,6 +141,7 @@ def skipping_obstacle() -> str:
         return ""
     if obstacle := shifting_obstacle():
         return obstacle
+    table_address()  # So that forks from now on share the table.
     return "this process is already traced, as by a debugger" if _is_traced() else _self_test()
 
 

@@ -4,6 +4,7 @@ import errno
 import os
 import signal
 from collections.abc import Collection
+from operator import attrgetter
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
@@ -29,6 +30,7 @@ _RESTART_UNLESS_HANDLED: Final = -514
 _INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
 """The results of an interrupted call, with the kernel's internal codes for restarting it."""
 _STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_RECENCY: Final = attrgetter("recency")
 _SLEEPS: Final = b"voluntary_ctxt_switches"
 
 
@@ -37,6 +39,7 @@ class Thread:
 
     Attributes:
         wait: What it did when it was last read.
+        recency: A number that is higher for a thread of its process that has run more recently.
         is_paused: Whether a signal has stopped it, until SIGCONT.
     """
 
@@ -50,7 +53,7 @@ class Thread:
         self._last: tuple[Arguments, Wait] = ((), WORKING)
         self._poll: Arguments = ()
         self._call = self._sleeps = self._skipped_ns = -1
-        self._exited_ns = NEVER
+        self._exited_ns, self._cpu_ns, self.recency = NEVER, 0, 0
         self._goes_on = self._is_expiring = self._was_paused = False
 
     def open(self) -> None:
@@ -72,10 +75,22 @@ class Thread:
         self.wait, self.process.cpu_ns = WORKING, -1
         return False
 
+    def is_running(self) -> bool:
+        """Check cheaply that it runs, or waits for a processor."""
+        try:
+            return self.stands_at() is None
+        except (OSError, ValueError, IndexError):
+            return False
+
+    @property
+    def is_known(self) -> bool:
+        """True if ``wait`` stays right for as long as the thread does not run."""
+        return bool(self._line) and self.wait is self._last[1] and not self.wait.hold
+
     def read(self) -> Wait:
         """Find out what it does, if it has run since it was last read."""
         if self.is_paused:
-            self.wait = ENDLESS
+            self.wait, self.process.status = ENDLESS, b""
             return ENDLESS
         try:
             self.wait = self._read()
@@ -91,6 +106,8 @@ class Thread:
         if self._is_expiring:
             return WORKING
         runs = os.pread(self._files[1], 128, 0)
+        if runs != self._runs:
+            self._count(int(runs.partition(b" ")[0]))
         is_same = runs == self._runs and not self._last[1].hold
         if is_same and not self.wait.hold and self._line:
             return self._last[1]  # It has not run. If it has been woken, still_sleeps shows that.
@@ -121,6 +138,10 @@ class Thread:
         self._goes_on = self._was_paused = False
         return self._last[1]
 
+    def _count(self, cpu_ns: int) -> None:
+        self.process.counted_ns += cpu_ns - self._cpu_ns
+        self._cpu_ns, self.recency = cpu_ns, self.process.counted_ns
+
     def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
         if call != RESTART:
             self._call = call
@@ -138,7 +159,8 @@ class Thread:
 
     def status(self) -> bytes:
         """Return its file ``status`` in /proc."""
-        return os.pread(self._files[2], 16384, 0)
+        status = self.process.status = os.pread(self._files[2], 16384, 0)
+        return status
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
         """Check that this is the last wait still, and no later one with the same arguments.
@@ -226,3 +248,21 @@ class Thread:
             registers.finish(wait.result)
         elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:  # Else it is read-only.
             self.process.clocks.write(wait.left_at, bytes(16))
+
+
+def read_threads(process: Process, threads: Collection[Thread], cpu_ns: int) -> list[Thread]:
+    """Read those that have run, given the process's CPU time. Return the ones that hold the clock.
+
+    That time is the sum of its threads' to the nanosecond. So once the threads that have been read
+    account for its growth, no other has run.
+    """
+    unknown = [thread for thread in threads if not thread.is_known]
+    holding = [thread for thread in unknown if thread.read().hold]
+    if cpu_ns - process.counted_ns != process.uncounted_ns:
+        for thread in sorted(set(threads).difference(unknown), key=_RECENCY, reverse=True):
+            if thread.read().hold:
+                holding.append(thread)
+            if cpu_ns - process.counted_ns == process.uncounted_ns:
+                break
+        process.uncounted_ns = cpu_ns - process.counted_ns
+    return holding

@@ -4,8 +4,10 @@ The kernel would run a timer on the machine's clock, so the tracer keeps it and 
 CPU time, and calls with wrong arguments, are left to the kernel.
 """
 
+import ctypes
 import fcntl
 import os
+import select
 import signal
 import struct
 from collections.abc import Callable, Iterable
@@ -22,6 +24,7 @@ from kube_actors.host.time_skipping.processes import (
     field,
     packed,
     read_file,
+    unpacked,
 )
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
 from kube_actors.host.time_skipping.waits import Arguments
@@ -29,7 +32,8 @@ from kube_actors.host.time_skipping.waits import Arguments
 _QUEUE_SIGNAL, _QUEUE_THREAD_SIGNAL, _SI_TIMER = 129, 297, -2
 _SET_TICKS: Final = 0x40085400
 _TIMERFD: Final = "anon_inode:[timerfd]"
-_PARKED_NS: Final = 100 * 365 * 86400 * SECOND
+_PARKED: Final = packed(100 * 365 * 86400 * SECOND)
+_Setting: Final = ctypes.c_long * 4
 
 
 class _Timer:
@@ -151,19 +155,19 @@ class Timers:
     def _timerfd(self, process: Process, call: int, arguments: Arguments) -> int | None:
         """The kernel's timer is parked in the far future, with a mark as its interval."""
         descriptor = arguments[0] & 0xFFFFFFFF
-        text = read_file(f"/proc/{process.pid}/fdinfo/{descriptor}")
-        clock, old_key = int(field(text, b"clockid")), (0, _mark_of(text))
-        if call == seccomp.TIMERFD_GETTIME:
-            self._report(process, old_key, arguments[1])
-            return 0
-        mark = next(self._marks)
-        timer = _Timer(process, partial(self._tick, process, descriptor, mark))
-        _arm(timer, arguments[2], clock if arguments[1] & 1 else None)
-        self._report(process, old_key, arguments[3])
         borrowed = process.borrow(descriptor)
-        ptrace.libc.timerfd_settime(borrowed, 0, packed(mark) + packed(_PARKED_NS), None)
-        os.close(borrowed)
-        self._timers.pop(old_key, None)
+        try:
+            if call == seccomp.TIMERFD_GETTIME:
+                self._report(process, (0, _mark_of(borrowed)), arguments[1])
+                return 0
+            mark, is_absolute = next(self._marks), arguments[1] & 1
+            timer = _Timer(process, partial(self._tick, process, descriptor, mark))
+            _arm(timer, arguments[2], _detail(borrowed, b"clockid") if is_absolute else None)
+            if arguments[3]:
+                self._report(process, (0, _mark_of(borrowed)), arguments[3])
+            self._timers.pop((0, _park(borrowed, mark)), None)
+        finally:
+            os.close(borrowed)
         self._set((0, mark), timer)
         return 0
 
@@ -182,16 +186,29 @@ class Timers:
 def _arm(timer: _Timer, address: int, clock: int | None, unit_ns: int = 1) -> None:
     """Read a setting, whose value is a point in time on ``clock`` or else a duration."""
     process = timer.process
-    timer.interval_ns = process.read_time(address, unit_ns)
-    if value_ns := process.read_time(address + 16, unit_ns):
+    setting = process.clocks.read(address, 32)
+    timer.interval_ns = unpacked(setting[:16], unit_ns)
+    if value_ns := unpacked(setting[16:], unit_ns):
         if clock is not None:
             value_ns -= process.reading(clock, is_wall=clock in WALL_CLOCKS)
         timer.due_ns = process.after(value_ns)
 
 
-def _mark_of(fdinfo: bytes) -> int:
-    interval = fdinfo.partition(b"it_interval: (")[2].partition(b")")[0].split(b",")
-    return int(interval[0]) * SECOND + int(interval[1]) if len(interval) == 2 else 0
+def _mark_of(timerfd: int) -> int:
+    setting = _Setting()
+    ptrace.checked(ptrace.libc.timerfd_gettime(timerfd, setting))
+    return int(setting[0] * SECOND + setting[1])
+
+
+def _park(timerfd: int, mark: int) -> int:
+    """Give a timerfd a new mark, and return the one that it had."""
+    old = _Setting()
+    ptrace.checked(ptrace.libc.timerfd_settime(timerfd, 0, packed(mark) + _PARKED, old))
+    return int(old[0] * SECOND + old[1])
+
+
+def _detail(timerfd: int, name: bytes) -> int:
+    return int(field(read_file(f"/proc/self/fdinfo/{timerfd}"), name))
 
 
 def _add_ticks(process: Process, descriptor: int, mark: int, times: int) -> bool:
@@ -200,9 +217,13 @@ def _add_ticks(process: Process, descriptor: int, mark: int, times: int) -> bool
     except OSError:
         return False
     try:
-        text = read_file(f"/proc/self/fdinfo/{borrowed}")
-        if is_found := _mark_of(text) == mark:
-            fcntl.ioctl(borrowed, _SET_TICKS, struct.pack("<Q", int(field(text, b"ticks")) + times))
+        if is_found := _mark_of(borrowed) == mark:
+            unread = select.poll()
+            unread.register(borrowed, select.POLLIN)
+            times += _detail(borrowed, b"ticks") if unread.poll(0) else 0
+            fcntl.ioctl(borrowed, _SET_TICKS, struct.pack("<Q", times))
+    except OSError:  # It is another kind of file by now.
+        return False
     finally:
         os.close(borrowed)
     return is_found

@@ -14,14 +14,16 @@ import socket
 import time
 from collections import Counter
 from contextlib import suppress
+from operator import attrgetter
 from typing import Any, Final
 
 from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import NEVER, SECOND, SharedClock
-from kube_actors.host.time_skipping.threads import Thread
+from kube_actors.host.time_skipping.search_cache import SearchCache
+from kube_actors.host.time_skipping.threads import Thread, read_threads
 from kube_actors.host.time_skipping.tree import Tree
 from kube_actors.host.time_skipping.vdso import can_shift_now
-from kube_actors.host.time_skipping.waits import WORKS
+from kube_actors.host.time_skipping.waits import WORKS, Wait
 
 _PAUSE_MIN_NS, _PAUSE_MAX_NS = 120_000, 2_000_000
 """While threads work, the pause between looks is a third of the time that they have worked.
@@ -38,15 +40,27 @@ _ORPHANS_NS: Final = 3 * SECOND
 """The time in which helpers may clean up after the root has been killed."""
 _WAKERS: Final = (signal.SIGCHLD, signal.SIGIO)
 _SET_TIMER_SLACK: Final = 29
+_DUE: Final = attrgetter("due_ns")
 _ASKED: Final = "asked"
+
+
+def _target(exact_ns: int, waits: list[Wait]) -> int:
+    """Return the latest deadline that is not after ``exact_ns``, nor too late for any wait."""
+    target_ns = limit_ns = exact_ns
+    for wait in sorted(waits, key=_DUE):
+        if wait.due_ns > limit_ns:
+            break
+        slack_ns = min(max(0, int(wait.length_ns * _SLACK_SHARE)), _SLACK_MAX_NS)
+        target_ns, limit_ns = wait.due_ns, min(limit_ns, wait.due_ns + slack_ns)
+    return exact_ns if limit_ns == exact_ns else target_ns
 
 
 class Tracer:
     """The loop that reads the threads, jumps, and ends the waits that are due."""
 
-    def __init__(self, root: int, channel: socket.socket) -> None:
+    def __init__(self, root: int, channel: socket.socket, earlier: SearchCache) -> None:
         self._channel, self._clock = channel, SharedClock()
-        self._tree = Tree(root, self._clock)
+        self._tree = Tree(root, self._clock, earlier)
         self._jumps = self._stride_ns = 0
         self._holds: Counter[str] = Counter()
         self._held_ns: Counter[str] = Counter()
@@ -101,7 +115,7 @@ class Tracer:
         if time.monotonic_ns() >= self._read_ns + periods * _READ_ALL_NS:
             return False
         while self._working and not has_resumed:
-            if self._working[-1].read().hold == WORKS:
+            if (thread := self._working[-1]).is_running() or thread.read().hold == WORKS:
                 return True
             self._working.pop()
         return has_resumed
@@ -132,13 +146,12 @@ class Tracer:
             if cpu_ns == process.cpu_ns:
                 continue
             process.cpu_ns, process.has_run, process.may_have_loaded = cpu_ns, True, True
-            for thread in self._tree.threads[pid].values():
-                if hold := thread.read().hold:
-                    process.cpu_ns = -1
-                    if hold == WORKS:
-                        self._working.append(thread)
-                    else:
-                        reason = hold
+            for thread in read_threads(process, self._tree.threads[pid].values(), cpu_ns):
+                process.cpu_ns = -1
+                if thread.wait.hold == WORKS:
+                    self._working.append(thread)
+                else:
+                    reason = thread.wait.hold
         return reason or (WORKS if self._working else "")
 
     def _other_hold(self) -> str:
@@ -165,18 +178,16 @@ class Tracer:
         return not tree.handle_events() and not self._serve()
 
     def _jump(self, timed: list[Thread]) -> str:
-        tree, waits = self._tree, [thread.wait for thread in timed]
+        tree = self._tree
         exact_ns = min(tree.timers.next_due_ns(), tree.descriptors.due_ns)
-        limits = (w.due_ns + min(int(w.length_ns * _SLACK_SHARE), _SLACK_MAX_NS) for w in waits)
-        if (limit_ns := min(exact_ns, min(limits, default=NEVER))) == NEVER:
+        if (target_ns := _target(exact_ns, [thread.wait for thread in timed])) == NEVER:
             return _ASKED  # Only something from outside can wake a thread.
         if hold := tree.follow_counters():
             return hold
         if not self._all_still_sleep():
             return WORKS
-        reached = [due for due in (exact_ns, *(wait.due_ns for wait in waits)) if due <= limit_ns]
         now_ns = self._clock.now()
-        if (step_ns := max(*reached, min(now_ns + self._stride_ns, exact_ns)) - now_ns) > 0:
+        if (step_ns := max(target_ns, min(now_ns + self._stride_ns, exact_ns)) - now_ns) > 0:
             self._clock.skipped_ns += step_ns
             self._jumps += 1
             tree.file_times.jumped(self._clock.skipped_ns)
@@ -244,7 +255,7 @@ class Tracer:
                 thread.rescale(factor)
 
 
-def main(descriptor: int) -> None:
+def main(descriptor: int, table_address: int) -> None:
     """Trace the parent, once it says so on the socket ``descriptor``. A failure is sent back."""
     channel = socket.socket(fileno=descriptor)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # If it were ignored, no stop would be signalled.
@@ -257,7 +268,7 @@ def main(descriptor: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     ptrace.libc.prctl(_SET_TIMER_SLACK, ctypes.c_long(1000))
     try:
-        tracer = Tracer(os.getppid(), channel)
+        tracer = Tracer(os.getppid(), channel, SearchCache(os.getppid(), table_address))
     except OSError as error:
         channel.send(json.dumps(f"this machine does not allow ptrace ({error.strerror})").encode())
         return

@@ -9,6 +9,7 @@ from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
 from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT, FileTimes
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
+from kube_actors.host.time_skipping.search_cache import SearchCache
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.timers import Timers
 
@@ -25,7 +26,7 @@ class Tree:
         all_threads: A view of the threads of all processes.
     """
 
-    def __init__(self, root: int, clock: SharedClock) -> None:
+    def __init__(self, root: int, clock: SharedClock, earlier: SearchCache) -> None:
         self.root, self._clock = Process(root, clock), clock
         self.processes = {root: self.root}
         self.threads: dict[int, dict[int, Thread]] = {root: {}}
@@ -34,7 +35,7 @@ class Tree:
         self._foreign = frozenset(self.root.descriptors().values())
         self.timers, self.file_times = Timers(self.processes.values), FileTimes()
         self.descriptors = Descriptors(root, self._foreign, self._traced)
-        self.counters = CycleCounters(self._call_in)
+        self.counters = CycleCounters(self._call_in, earlier)
         while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
             for number in unknown:
                 self._seize(number)

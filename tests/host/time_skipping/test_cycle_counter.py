@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,23 @@ pytestmark = pytest.mark.system("gcc")
 
 PROGRAMS = Path(__file__).with_name("programs")
 WITHOUT_RIGHTS = ("setpriv", "--bounding-set=-sys_admin,-checkpoint_restore")
+GO_ASSEMBLY = "TEXT ·cycles(SB),4,$0-8\nRDTSC\nMOVL AX, ret+0(FP)\nMOVL DX, ret+4(FP)\nRET\n"
+GO = """
+package main
+
+import "time"
+
+func cycles() uint64
+
+func main() {
+    began, first := time.Now(), cycles()
+    for time.Since(began) < time.Second/2 {}
+    second := cycles()
+    rate := float64(second-first) / time.Since(began).Seconds()
+    time.Sleep(2000 * time.Second)
+    println(float64(cycles()-second) / rate / 1000)
+}
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -74,3 +92,49 @@ def test_a_read_without_room_for_a_jump_holds_the_clock_and_is_named():
     assert status.notes == [
         "some waiting was in real time: the cycle counter of cycles cannot be shifted in cycles"
     ]
+
+
+@pytest.mark.system("go")
+def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
+    Path("go.mod").write_text("module cycles\n")
+    Path("cycles_amd64.s").write_text(GO_ASSEMBLY)
+    Path("main.go").write_text(GO)
+    monkeypatch.setenv("GOCACHE", f"{sys.prefix}/go-cache")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    flags = ["-gcflags=all=-l -dwarf=false", "-ldflags=-w", "-buildvcs=false"]
+    subprocess.run([find_program("go"), "build", *flags], check=True)
+    (line,), status = skipped("subprocess.run('./cycles', stderr=subprocess.STDOUT)")
+    assert float(line) == pytest.approx(2, abs=0.1)
+    assert status.notes == []
+
+
+def test_a_second_session_shifts_the_counter_from_what_the_first_has_found():
+    build("-O2")
+    build("-DLIBRARY", "-shared", name="kept.so")
+    shutil.copy("kept.so", "deleted.so")
+    before = """
+        with time_skipping.skipped_time(sys.exit):
+            subprocess.run(["./cycles", "60"], stdout=subprocess.DEVNULL)
+    """
+    lines, _ = skipped("subprocess.run(['./cycles', '60', './kept.so', './deleted.so'])", before)
+    assert list(table(lines)[1].values()) == [pytest.approx(1, abs=0.1)] * 16
+
+
+@pytest.mark.system("valkey-server")
+def test_valkey_runs_its_periodic_work_at_its_rate():
+    """It closes an idle client by the wall clock, but only when its timer, by cycles, fires."""
+    lines, status = skipped(f"""
+        options = "--port 0 --unixsocket socket --hz 1 --timeout 20".split()
+        subprocess.Popen([{find_program("valkey-server")!r}, *options], stdout=subprocess.DEVNULL)
+        while not os.path.exists("socket"):
+            pass  # No jump, which would also spoil a calibration by an unshifted counter.
+        time.sleep(1)
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect("socket")
+            began, _ = time.monotonic(), client.settimeout(600)
+            print(client.recv(1), time.monotonic() - began)
+    """)
+    received, waited_s = lines[0].split()
+    assert received == "b''"
+    assert 20 <= float(waited_s) < 25
+    assert status.skipped_s > 10

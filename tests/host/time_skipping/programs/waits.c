@@ -105,6 +105,13 @@ static timer_t posix_timer(clockid_t clock, int flags, struct timespec value, st
 }
 static void post(union sigval value) { sem_post(value.sival_ptr); }
 static void *lock(void *mutex) { return pthread_mutex_lock(mutex), (void *)(long)pause(); }
+static sem_t bell;
+/* Waits twice by the same system call with the same arguments: long, and then for a unit. */
+static void *rewait(void *unused) {
+    struct timespec until;
+    for (int units = 99; units > 0; units -= 98) until = in(CLOCK_REALTIME, units), sem_timedwait(&bell, &until);
+    return NULL;
+}
 static long status_of_child(void) {
     int status;
     return wait(&status), status;
@@ -135,6 +142,9 @@ static long status_of_child(void) {
          pthread_mutexattr_setprotocol(&a, PTHREAD_PRIO_INHERIT); pthread_mutex_init(&m, &a); pthread_create(&t, NULL, lock, &m); \
          while (!pthread_mutex_trylock(&m)) pthread_mutex_unlock(&m), usleep(1000); \
          return pthread_mutex_timedlock(&m, AT(CLOCK_REALTIME))) \
+    CASE(one_thread_of_many, pthread_t t[9]; sem_init(&bell, 0, 0); for (int i = 0; i < 9; i++) pthread_create(t + i, NULL, rewait, NULL); \
+         sleep(unit); began = now(); for (int i = 0; i < 9; i++) sem_post(&bell), poll(NULL, 0, unit); \
+         for (int i = 0; i < 9; i++) pthread_join(t[i], NULL); return 0) \
     CASE(sigtimedwait, return sigtimedwait(&user, NULL, SPAN)) \
     CASE(semtimedop, int s = semget(IPC_PRIVATE, 1, 0600); semtimedop(s, &(struct sembuf){0, -1}, 1, SPAN); \
          long error = errno; return semctl(s, 0, IPC_RMID), error) \
