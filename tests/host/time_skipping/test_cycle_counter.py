@@ -1,0 +1,140 @@
+"""A program that keeps time by the cycle counter sees the skipped time, or holds the clock."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.host.time_skipping.driver import skipped
+from tests.programs import find_program
+
+pytestmark = pytest.mark.system("gcc")
+
+PROGRAMS = Path(__file__).with_name("programs")
+WITHOUT_RIGHTS = ("setpriv", "--bounding-set=-sys_admin,-checkpoint_restore")
+GO_ASSEMBLY = "TEXT ·cycles(SB),4,$0-8\nRDTSC\nMOVL AX, ret+0(FP)\nMOVL DX, ret+4(FP)\nRET\n"
+GO = """
+package main
+
+import "time"
+
+func cycles() uint64
+
+func main() {
+    began, first := time.Now(), cycles()
+    for time.Since(began) < time.Second/2 {}
+    second := cycles()
+    rate := float64(second-first) / time.Since(began).Seconds()
+    time.Sleep(2000 * time.Second)
+    println(float64(cycles()-second) / rate / 1000)
+}
+"""
+
+
+@pytest.fixture(autouse=True)
+def _directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def build(*options, name="cycles"):
+    command = [find_program("gcc"), "-w", PROGRAMS / "cycles.c", "-o", name, "-pthread", "-ldl"]
+    subprocess.run([*command, *options], check=True)
+
+
+def table(lines):
+    rows = [line.split() for line in lines]
+    return {row[0]: row[1] for row in rows}, {row[0]: float(row[2]) for row in rows}
+
+
+@pytest.mark.parametrize("options", ["-O0", "-O2 -s -no-pie -Wl,-z,noseparate-code"])
+def test_each_read_measures_a_sleep_as_in_real_time(options):
+    build(*options.split())
+    build("-DLIBRARY", "-shared", name="kept.so")
+    for copy in ("real.so", "skipped.so"):
+        shutil.copy("kept.so", copy)
+    # Root could open even a deleted library.
+    prefix = WITHOUT_RIGHTS if os.geteuid() == 0 and shutil.which("setpriv") else ()
+    words = ["./cycles", "1", "./kept.so", "./real.so"]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as real:
+        script = "subprocess.run(['./cycles', '60', './kept.so', './skipped.so'])"
+        lines, status = skipped(script, prefix=prefix)
+        expected, real_lengths = table(real.communicate()[0].splitlines())
+    outcomes, lengths = table(lines)
+    assert len(expected) == 16
+    assert outcomes == expected
+    assert {name: units for name, units in real_lengths.items() if units < 0.99} == {}
+    assert {name: units for name, units in lengths.items() if not 0.99 < units < 1.1} == {}
+    assert status.skipped_s > 16 * 55
+    assert status.notes == []
+
+
+def test_two_million_reads_are_quick_and_never_step_back():
+    build("-O2")
+    (line,), status = skipped("subprocess.run(['./cycles', '1000'])")
+    steps_back, cpu_s = map(float, line.split())
+    assert steps_back == 0
+    assert cpu_s < 1  # A trap at each would take many seconds.
+    assert status.skipped_s > 900
+
+
+def test_a_read_without_room_for_a_jump_holds_the_clock_and_is_named():
+    build("-DCRAMPED")
+    lines, status = skipped("""
+        subprocess.run(["./cycles", "2"], stdout=subprocess.DEVNULL)
+        print(time_skipping.skipping_status().skipped_s)
+        time.sleep(1000)
+    """)
+    assert lines == ["0.0"]
+    assert status.skipped_s > 900
+    assert status.notes == [
+        "some waiting was in real time: the cycle counter of cycles cannot be shifted in cycles"
+    ]
+
+
+@pytest.mark.system("go")
+def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
+    Path("go.mod").write_text("module cycles\n")
+    Path("cycles_amd64.s").write_text(GO_ASSEMBLY)
+    Path("main.go").write_text(GO)
+    monkeypatch.setenv("GOCACHE", f"{sys.prefix}/go-cache")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    flags = ["-gcflags=all=-l -dwarf=false", "-ldflags=-w", "-buildvcs=false"]
+    subprocess.run([find_program("go"), "build", *flags], check=True)
+    (line,), status = skipped("subprocess.run('./cycles', stderr=subprocess.STDOUT)")
+    assert float(line) == pytest.approx(2, abs=0.1)
+    assert status.notes == []
+
+
+def test_a_second_session_shifts_the_counter_from_what_the_first_has_found():
+    build("-O2")
+    build("-DLIBRARY", "-shared", name="kept.so")
+    shutil.copy("kept.so", "deleted.so")
+    before = """
+        with time_skipping.skipped_time(sys.exit):
+            subprocess.run(["./cycles", "60"], stdout=subprocess.DEVNULL)
+    """
+    lines, _ = skipped("subprocess.run(['./cycles', '60', './kept.so', './deleted.so'])", before)
+    assert list(table(lines)[1].values()) == [pytest.approx(1, abs=0.1)] * 16
+
+
+@pytest.mark.system("valkey-server")
+def test_valkey_runs_its_periodic_work_at_its_rate():
+    """It closes an idle client by the wall clock, but only when its timer, by cycles, fires."""
+    lines, status = skipped(f"""
+        options = "--port 0 --unixsocket socket --hz 1 --timeout 20".split()
+        subprocess.Popen([{find_program("valkey-server")!r}, *options], stdout=subprocess.DEVNULL)
+        while not os.path.exists("socket"):
+            pass  # No jump, which would also spoil a calibration by an unshifted counter.
+        time.sleep(1)
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect("socket")
+            began, _ = time.monotonic(), client.settimeout(600)
+            print(client.recv(1), time.monotonic() - began)
+    """)
+    received, waited_s = lines[0].split()
+    assert received == "b''"
+    assert 20 <= float(waited_s) < 25
+    assert status.skipped_s > 10
