@@ -157,6 +157,16 @@ def damage_reads(record, random):
     return evolve(record, writes=evolve(history, rounds=rounds))
 
 
+def damage_early_read(record, random):
+    """Add a read during the faults that lacks an acknowledged value, or has one that is gone."""
+    history = record.writes
+    value, acknowledged_s = random.choice(sorted(history.acknowledged_s.items()))
+    counts = history.rounds[-1][0].counts ^ {(random.choice((value, "gone")), 1)}
+    time_s = acknowledged_s + random.uniform(0.01, 9)
+    read = history.rounds[-1][0]._replace(began_s=time_s, ended_s=time_s, counts=counts)
+    return evolve(record, writes=evolve(history, during=(read,)))
+
+
 def damage_traffic(record, random):
     name, begin = random.choice(list(record.traffic)), random.randrange(20)
     failed = dict.fromkeys(range(begin, begin + random.randint(1, 20)), Failure("timed out", 1))
@@ -169,7 +179,9 @@ def damage_containers(record, random):
     return evolve(record, exits=tuple(sorted((*record.exits, crash), key=lambda e: e.seen_s)))
 
 
-@pytest.mark.parametrize("damage", [damage_reads, damage_traffic, damage_containers])
+@pytest.mark.parametrize(
+    "damage", [damage_reads, damage_early_read, damage_traffic, damage_containers]
+)
 def test_damage_to_a_passing_record_is_a_finding_or_a_printed_exemption(damage):
     plan, record = run("catches up")
     # Without its lag and its failed requests, the run needs no exemption that could cover one.
@@ -177,7 +189,7 @@ def test_damage_to_a_passing_record_is_a_finding_or_a_printed_exemption(damage):
     whole = history.rounds[-1][0].counts
     rounds = tuple(tuple(r._replace(counts=whole) for r in reads) for reads in history.rounds)
     traffic = dict.fromkeys(record.traffic, Traffic.of((), 60, 2, {}))
-    record = evolve(record, writes=evolve(history, rounds=rounds), traffic=traffic)
+    record = evolve(record, writes=evolve(history, rounds=rounds, during=()), traffic=traffic)
     assert summary(judge_run(plan, record)) == ([], None, set(), 0)
     for seed in range(200):
         verdict = judge_run(plan, damage(record, Random(seed)))
