@@ -13,7 +13,7 @@ from kube_actors.chaos.run import logs
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers import Write
 from tests.campaign.report.test_reports import in_chromium
-from tests.chaos.judge.records import NODE, PLAN, POD, WEB, injected, reads, record
+from tests.chaos.judge.records import NODE, PLAN, POD, WEB, down, injected, reads, record
 from tests.chaos.test_verdict import chaos_run
 
 LINES = tuple((at / 100, "web-0/main", f"line {at}") for at in range(-3000, 30_000))
@@ -134,3 +134,10 @@ def test_a_held_outage_beside_a_fault_of_another_node_is_attributed_once():
     hit = injected(faults.Pause(NODE), 1, 9)
     result = conclude(PLAN, record(injections=(hit,)))
     assert needed_faults(result, (), 2, 5, was_held=True) == [hit.hit]
+
+
+def test_the_row_of_a_loss_without_an_outage_has_the_run_that_lost():
+    quiet, lossy = (reads(*[values] * 5) for values in ("ab", "a"))
+    runs = [record(seed=n, writes=w, traffic=down(())) for n, w in enumerate((quiet, lossy))]
+    (row,) = chaos.worst_rows([conclude(PLAN, run) for run in runs])
+    assert row.to_data()["run"] == "seed 1"

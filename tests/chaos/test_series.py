@@ -60,7 +60,7 @@ def chaos_run(tmp_path, mode, options, client=CLIENT):
     manifests = {"apiVersion": "v1", "kind": "List", "items": [store, service, peers]}
     (tmp_path / "app.json").write_text(json.dumps(manifests), encoding="utf-8")
     (tmp_path / "client.py").write_text(client, encoding="utf-8")
-    words = f"chaos run -f app.json --client client.py --masters 1 --nodes 1 {options}"
+    words = f"chaos run -f app.json --client client.py --masters 1 --nodes 1 --rate 0.2 {options}"
     command = [*offline_module("kube_actors"), *words.split()]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr

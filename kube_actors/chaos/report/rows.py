@@ -61,7 +61,8 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
             service = name.partition(":")[0]  # That of a probe, or of the writes.
             if failed := sorted({each.invariant for each in violations if each.object == service}):
                 cause += f", but see {', '.join(failed)}"
-            found[name] = [Row(Weakness(name, "errors", "", cause), result)]
+            runs = (r for r in results if any(each.object == service for each in r.violations))
+            found[name] = [Row(Weakness(name, "errors", "", cause), next(runs, result))]
     chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
     return sorted((*chosen, *_warning_rows(results)), key=_harm)
 

@@ -197,7 +197,8 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
     match problem := stop.problem:
         case NoFirstResponse(request, rejection):
             what = "no write was acknowledged" if request == "write" else f"no {request} succeeded"
-            text = f"{what} in {stop.waited_s:g} s before any fault; {request}s {_why(rejection)}"
+            calls = "its calls" if request == "set-up" else f"{request}s"
+            text = f"{what} in {stop.waited_s:g} s before any fault; {calls} {_why(rejection)}"
             return _joined(text, _last_logged(stop.object, record))
         case NotReady(ready, desired, pod):
             text = f"{ready} of {desired} replicas are ready"

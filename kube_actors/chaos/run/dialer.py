@@ -6,6 +6,7 @@ and the state of the container. That also works for scripted pods, which have no
 
 import re
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import cached_property, partial
 from typing import Final, NamedTuple
 
@@ -32,6 +33,8 @@ from kube_actors.outbound import connect_tcp
 from kube_actors.simulation.network import Host, connect
 
 _SYN_TIMES_S: Final = (0.0, 1.0)
+_NO_BODY: Final = (204, 304)
+_HEAD_BYTES_MAX: Final = 1 << 16
 _CLIENT: Final = Address("load")
 REAL, PROGRAM, SCRIPTED = "real", "program", "scripted"
 Talk = Callable[[ByteStream], Awaitable[str]]
@@ -207,4 +210,20 @@ async def _get(stream: ByteStream, probe: Probe) -> str:
         head += await stream.receive()
     if (status := re.match(rb"HTTP/1\.[01] (\d{3})", head)) is None:
         return "got no HTTP response"
-    return "" if 200 <= int(status[1]) < 400 else f"got status {int(status[1])}"
+    if not 200 <= int(status[1]) < 400:
+        return f"got status {int(status[1])}"
+    return "" if int(status[1]) in _NO_BODY else await _rest(stream, head)
+
+
+async def _rest(stream: ByteStream, received: bytes) -> str:
+    """Wait for a body whose length the head states. Any other may be a stream that never ends."""
+    with suppress(anyio.EndOfStream):
+        while not re.search(rb"\n\r?\n", received) and len(received) < _HEAD_BYTES_MAX:
+            received += await stream.receive()
+    head, _, body = received.partition(b"\r\n\r\n")
+    length = re.search(rb"(?im)^content-length: *(\d{1,18})\r?$", head)
+    left = int(length[1]) - len(body) if length and head != received else 0
+    with suppress(anyio.EndOfStream):
+        while left > 0:
+            left -= len(await stream.receive())
+    return "got an incomplete response" if left > 0 else ""

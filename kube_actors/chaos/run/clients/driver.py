@@ -2,7 +2,10 @@
 
 It imports nothing of this project. Each line of standard input is a call, ``[function, argument,
 reload]``, and gets one line of JSON in reply. What the file prints goes to standard error.
+At SIGUSR1, it replies with the stack of a call that hangs.
 """
+
+from __future__ import annotations
 
 import sys
 
@@ -14,9 +17,11 @@ import gc
 import inspect
 import json
 import os
+import signal
 import traceback
 from collections.abc import AsyncIterable, Iterable
-from types import ModuleType
+from itertools import dropwhile
+from types import FrameType, ModuleType
 from typing import Any
 
 _BUGS = (NameError, ImportError, SyntaxError)
@@ -118,6 +123,14 @@ class Copy:
             return {"broken": text, "module": isinstance(error, ModuleNotFoundError)}
         return {"error": type(error).__name__, "message": str(error), "traceback": text}
 
+    def stack(self, frame: FrameType | None) -> str:
+        """Return where a call is, from the file's outermost frame on."""
+        frames = list(traceback.extract_stack(frame))
+        for task in asyncio.all_tasks(self._loop):
+            frames += (traceback.extract_stack(each, 1)[0] for each in task.get_stack())
+        own = dropwhile(lambda each: each.filename != self._path, frames)
+        return "".join(traceback.format_list(list(own))).rstrip()
+
     def _drop(self) -> None:
         if self._module is None:
             return
@@ -140,12 +153,17 @@ def main(path: str) -> None:
     sys.argv = [path]
     sys.path.insert(0, os.path.dirname(path))
     copy = Copy(path)
+
+    def reply(message: dict[str, Any]) -> None:
+        replies.write(json.dumps(message).encode() + b"\n")
+        replies.flush()
+
+    signal.signal(signal.SIGUSR1, lambda _, frame: reply({"stack": copy.stack(frame)}))
     while True:
         copy.wait_readable(calls.fileno())
         if not (line := calls.readline()):
             os._exit(0)  # The file's threads must not keep it alive.
-        replies.write(json.dumps(copy.answer(*json.loads(line))).encode() + b"\n")
-        replies.flush()
+        reply(copy.answer(*json.loads(line)))
 
 
 if __name__ == "__main__":

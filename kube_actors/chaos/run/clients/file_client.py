@@ -31,6 +31,7 @@ from kube_actors.cluster import Cluster
 _WRITERS: Final = 5
 _START_S: Final = 60.0
 """The time of a copy's first call, which imports the user's libraries."""
+_STACK_S: Final = 1.0
 _REPLY_BYTES_MAX: Final = 64 << 20
 _EXCERPT_CHARACTERS: Final = 200
 _DRIVER: Final = str(Path(__file__).with_name("driver.py"))
@@ -57,13 +58,15 @@ class _Copy:
         """Call a function of the file, and return the driver's reply. Raises BrokenClient."""
         process = self._process or await self._tasks.start(self._run)
         assert process.stdin is not None
-        reply = Rejection(TIMED_OUT, f"{function}() had not returned after {timeout_s:g} s")
+        timeout_s = timeout_s if self._has_started else _START_S
         try:
-            with anyio.move_on_after(timeout_s if self._has_started else _START_S):
+            with anyio.move_on_after(timeout_s):
                 await process.stdin.send(json.dumps([function, argument, reload]).encode() + b"\n")
                 line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
                 self._has_started = True
                 return self._outcome(json.loads(line))
+            late = f"{function}() had not returned after {timeout_s:g} s"
+            reply = Rejection(TIMED_OUT, late, await self._stack(process))
         except anyio.DelimiterNotFound:
             raise BrokenClient(f"{self._file.path}: it read more than 64 MiB") from None
         except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.ClosedResourceError):
@@ -73,6 +76,14 @@ class _Copy:
         self._scope.cancel()
         await self._ended.wait()
         return reply
+
+    async def _stack(self, process: Process) -> str:
+        with anyio.move_on_after(_STACK_S), suppress(ProcessLookupError, ValueError):
+            process.send_signal(signal.SIGUSR1)
+            line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
+            if stack := json.loads(line).get("stack"):
+                return f"It was waiting here:\n{stack}"
+        return ""
 
     def _outcome(self, reply: dict[str, Any]) -> dict[str, Any] | Rejection:
         if "broken" in reply:
