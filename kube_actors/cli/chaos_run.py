@@ -87,7 +87,9 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
         raise  # The reader left, as `head` does; click exits quietly.
     except (ChildProcessError, BrokenClient, SetUpError) as error:
         test.error = str(error)
-        raise SetUpError(test.error) from None
+        first, *more = test.error.splitlines()
+        echo(*more, err=True)  # An error's message is printed as one line.
+        raise SetUpError(first.removesuffix(":") + " (see above)" * bool(more)) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
         test.error = str(error)
         raise click.UsageError(test.error) from None

@@ -93,6 +93,7 @@ async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load)
         (f"{READ}def write(): pass", "write", r"write\(\) must take one argument"),
         (f"{READ}def write(value): yield", "write", "is a generator"),
         (f"{READ}def write(value): stor(value)", "write", "(?s)line 2, in write.*NameError"),
+        (f"{READ}{WRITE}SETTLE = WATCH = 90", "read", "set SETTLE once"),
         ("import no_such_library", "read", "(?s)No module named.*Install it for"),
         (f"{WRITE}def read(): pass", "read", r"read\(\) returned None"),
         (f"{WRITE}def read(): return [('a',)]", "read", "return strings or bytes"),
@@ -102,3 +103,13 @@ async def test_a_broken_file_is_an_error_and_no_unknown_outcome(source, function
     async with copy_of(load(source)) as copy:
         with pytest.raises(chaos.BrokenClient, match=message):
             await copy.call(function, "a" if function == "write" else None, 60)
+
+
+async def test_modules_beside_the_file_are_its_own_and_libraries_are_not(load, tmp_path):
+    base = f"def connect():\n    global rows\n    rows = loads\n    rows.append('a')\n{WRITE}"
+    (tmp_path / "base.py").write_text(f"loads = []\n{base}def read(): return rows", "utf-8")
+    async with copy_of(load("from base import *")) as copy:
+        for _ in range(2):
+            assert await copy.call("read", None, 60, reload=True) == {"values": ["a"]}
+    async with copy_of(load(f"from sqlite3 import connect\n{READ}{WRITE}")) as copy:
+        assert await copy.call("read", None, 60) == {"values": []}

@@ -7,7 +7,11 @@ import anyio
 import pytest
 from attrs import evolve
 
+import kube_actors
 from kube_actors import chaos, faults
+from kube_actors.chaos.record import Rejection
+from kube_actors.chaos.run.clients import Writer
+from tests.chaos.judge.records import PLAN
 from tests.chaos.test_verdict import app, plan_of
 
 REQUESTS = """
@@ -165,3 +169,43 @@ def test_a_server_that_keeps_crashing_after_the_faults_has_not_recovered(crashes
     result = chaos.run_once(evolve(plan(store), **changes), 0)
     assert result.crashes
     assert [each.invariant for each in result.violations] == invariants
+
+
+class Late:
+    """A client whose replica begins to serve after 8 s."""
+
+    reads_all = True
+
+    def __init__(self, is_found):
+        self.values, self.is_found, self.ready_s = [], is_found, anyio.current_time() + 8
+
+    async def prepare(self):
+        pass
+
+    async def find_replicas(self):
+        self.is_found |= anyio.current_time() >= self.ready_s
+        return {} if self.is_found else {"statefulset/default/copy": Rejection("no table")}
+
+    async def write(self, value):
+        self.values.append(value)
+
+    def replicas(self):
+        return ["", *["copy-0"] * self.is_found]
+
+    async def read(self, replica, values, *, anew):
+        is_early = replica and anyio.current_time() < self.ready_s
+        return Rejection("no table") if is_early else " ".join(self.values).encode()
+
+
+@pytest.mark.parametrize("is_found", [False, True])
+def test_a_replica_that_is_late_at_first_is_neither_left_out_nor_a_standby(is_found):
+    async def main():
+        writer = Writer(PLAN.requests, Late(is_found), "abcdef", anyio.current_time)
+        assert await writer.begin(60) is None
+        return await writer.read_back(0, lambda *_: 0)
+
+    history = kube_actors.run(main, virtual_time=True)
+    assert [(read.replica, read.rejection) for read in history.before] == [
+        ("", None),
+        ("copy-0", None),
+    ]

@@ -6,7 +6,7 @@ import sys
 import traceback
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from kube_actors.chaos.plan.plan import ClientFile
 from kube_actors.serialization import Malformed, in_unit
@@ -23,13 +23,15 @@ def read_client(path: Path) -> ClientFile:
     except (SyntaxError, ValueError) as error:
         lines = "".join(traceback.format_exception_only(error)).rstrip()
         raise ValueError(f"--client: {path} is not Python:\n{lines}") from None
-    waits = {}
+    waits: dict[str, Any] = {}
+    settings: dict[str, object] = dict.fromkeys(_WAITS)
     for node in module.body:
         match node:
             case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, value):
                 if name in _WAITS:
                     waits[_WAITS[name]] = _wait_s(value, f"{path}:{node.lineno}: {name}")
-    return ClientFile(path.absolute(), _interpreter(source, path), **waits)
+                    settings[name] = getattr(value, "value", None)
+    return ClientFile(path.absolute(), _interpreter(source, path), settings=settings, **waits)
 
 
 def _wait_s(value: ast.expr | None, where: str) -> float:

@@ -87,7 +87,8 @@ class Requests:
 class ClientFile:
     """A Python file with the functions ``write`` and ``read``, and the Python that runs it.
 
-    The other fields mean what those of ``Requests`` do.
+    ``settings`` has its constants as they are written, or None. The other fields mean what those of
+    ``Requests`` do.
     """
 
     path: Path
@@ -95,6 +96,7 @@ class ClientFile:
     settle_s: float = SETTLE_S
     watch_s: float = WATCH_S
     occurrences: int = 1
+    settings: Mapping[str, object] = Factory(dict)
 
 
 WriteCheck = Requests | ClientFile

@@ -29,6 +29,7 @@ from kube_actors.chaos.record.events import (
     SparedVolume,
     Stop,
     Unloaded,
+    UnreadWorkload,
     Withheld,
     WriteHistory,
 )
@@ -87,6 +88,7 @@ __all__ = [
     "Stop",
     "Traffic",
     "Unloaded",
+    "UnreadWorkload",
     "Withheld",
     "WriteHistory",
 ]

@@ -192,7 +192,7 @@ class CheckFails:
 class NoFirstResponse:
     """Before any fault, the client's set-up, every write or every read failed."""
 
-    request: Literal["set-up", "write", "read"]
+    request: Literal["set-up", "write", "read", "read_member"]
     rejection: Rejection
 
 
@@ -275,4 +275,14 @@ class SparedVolume:
     cause: NoDisks | Literal["no claim", "other class"]
 
 
-Note = Notice | Unloaded | ScriptedProbe | SimulatedClass | Misplaced | SparedVolume
+@frozen
+class UnreadWorkload:
+    """A workload from none of whose pods the client's ``read_member`` could read."""
+
+    workload: str
+    rejection: Rejection
+
+
+Note = (
+    Notice | UnreadWorkload | Unloaded | ScriptedProbe | SimulatedClass | Misplaced | SparedVolume
+)

@@ -155,7 +155,8 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
 
     def cell(subject: str, column: Sequence[Result]) -> Text:
         if not (measured := [result for result in column if subject in result.traffic]):
-            return Text("not measured", "cell faint")
+            is_exempt = all(result.is_preparation for result in column)
+            return Text("not judged" if is_exempt else "not measured", "cell faint")
         worst = max(
             measured, key=lambda r: (r.traffic[subject].outage_s, r.traffic[subject].failed)
         )

@@ -6,6 +6,8 @@ from typing import Any, Final, get_args
 from attrs import evolve, frozen
 
 from kube_actors.api import Object
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge import RESTART
 from kube_actors.chaos.record import WAITED
 from kube_actors.chaos.report.causes import Kind, Remedy, Weakness, diagnose
 from kube_actors.chaos.report.phrases import seconds
@@ -58,6 +60,8 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
     for result in results:
         for name in result.traffic.keys() - found.keys() - twins(result).keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
+            if any(Exempted(RESTART, name) in run.exempted for run in results):
+                cause += ", except under faults that no system can serve through"
             service = name.partition(":")[0]  # That of a probe, or of the writes.
             if failed := sorted({each.invariant for each in violations if each.object == service}):
                 cause += f", but see {', '.join(failed)}"

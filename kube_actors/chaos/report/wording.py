@@ -47,6 +47,7 @@ from kube_actors.chaos.record import (
     SparedVolume,
     Stop,
     Unloaded,
+    UnreadWorkload,
 )
 from kube_actors.chaos.report.causes import (
     describe_state,
@@ -197,7 +198,7 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
     match problem := stop.problem:
         case NoFirstResponse(request, rejection):
             what = "no write was acknowledged" if request == "write" else f"no {request} succeeded"
-            calls = "its calls" if request == "set-up" else f"{request}s"
+            calls = f"{request}s" if request in ("write", "read") else "its calls"
             text = f"{what} in {stop.waited_s:g} s before any fault; {calls} {_why(rejection)}"
             return _joined(text, _last_logged(stop.object, record))
         case NotReady(ready, desired, pod):
@@ -360,6 +361,8 @@ def _note(note: Note) -> str:
                 f"{provisioner} does not run, so the StorageClass {name} gets simulated "
                 f"{kind} volumes; its annotation {SIMULATED_VOLUMES} chooses the kind"
             )
+        case UnreadWorkload(name, rejection):
+            return f"the pods of {name} are not checked one by one: read_member {_why(rejection)}"
         case Misplaced(name):
             return f"the nodes of {name} do not follow the seed, so a fault of a node may miss it"
         case SparedVolume(name, volume, cause):

@@ -47,6 +47,7 @@ from kube_actors.chaos.record import (
     Record,
     RequestsFail,
     Stop,
+    UnreadWorkload,
     Withheld,
 )
 from kube_actors.chaos.run.checks import changed_object, offender
@@ -281,6 +282,7 @@ class ChaosRun(ClusterRun[Record]):
         if problem := await writer.begin(plan.first_write_timeout_s):
             self._stop_for(problem, subject, plan.first_write_timeout_s)
             await anyio.sleep_forever()
+        self._notes += (UnreadWorkload(*each) for each in writer.unread.items())
 
     async def _prepare_faults(self) -> None:
         """Find the groups of pods and their primaries. The run's clock starts again after this."""

@@ -1,4 +1,4 @@
-"""Runs one copy of a user's client file, in the user's Python: ``driver.py FILE``.
+"""Runs one copy of a user's client file, in the user's Python: ``driver.py FILE SETTINGS``.
 
 It imports nothing of this project. Each line of standard input is a call, ``[function, argument,
 reload]``, and gets one line of JSON in reply. What the file prints goes to standard error.
@@ -35,8 +35,8 @@ class Misuse(Exception):
 class Copy:
     """The loaded file and its event loop. A failure drops both, with their connections."""
 
-    def __init__(self, path: str) -> None:
-        self._path = path
+    def __init__(self, path: str, settings: dict[str, object]) -> None:
+        self._path, self._settings = path, settings
         self._module: ModuleType | None = None
         self._loop = asyncio.new_event_loop()
 
@@ -72,14 +72,23 @@ class Copy:
         for name, example in (("write", "write(value)"), ("read", "read()")):
             if not callable(getattr(module, name, None)):
                 raise Misuse(f"it must define the function {example}")
-        connect = getattr(module, "connect", None)
-        if getattr(connect, "__module__", "") == module.__name__:  # Libraries have that name too.
-            self._call(module, "connect")
+        for name, value in self._settings.items():
+            if getattr(module, name, None) != value:
+                raise Misuse(f'set {name} once, by a line of this file such as {name} = "30s"')
+        self._call(module, "connect")
         return module
 
+    def _is_own(self, name: str | None) -> bool:
+        """Check whether a module is the file, or one of the user's beside it."""
+        top = (name or "").partition(".")[0]
+        module, beside = sys.modules.get(top), os.path.join(os.path.dirname(self._path), top)
+        places = (getattr(module, "__file__", None), *getattr(module, "__path__", ()))
+        return top == "__client__" or beside in places or f"{beside}.py" in places
+
     def _call(self, module: ModuleType, name: str, *arguments: str) -> Any:
-        function = getattr(module, name)
-        if name == "setup" and getattr(function, "__module__", "") != module.__name__:
+        function: Any = getattr(module, name, None)
+        # Libraries have these names too.
+        if name in ("connect", "setup") and not self._is_own(getattr(function, "__module__", "")):
             return None
         if inspect.isfunction(function):
             try:
@@ -114,12 +123,13 @@ class Copy:
     def _describe(self, error: BaseException) -> dict[str, Any]:
         if isinstance(error, Misuse):
             return {"broken": str(error)}
-        frames = traceback.extract_tb(error.__traceback__)
+        *_, (last, _line) = traceback.walk_tb(error.__traceback__)
+        is_in_own = last.f_globals is globals() or self._is_own(last.f_globals.get("__name__"))
         own = error.__traceback__
-        while own and own.tb_frame.f_code.co_filename != self._path:
+        while own and not self._is_own(own.tb_frame.f_globals.get("__name__")):
             own = own.tb_next
         text = "".join(traceback.format_exception(type(error), error, own)).rstrip()
-        if isinstance(error, _BUGS) and frames[-1].filename in (self._path, __file__):
+        if isinstance(error, _BUGS) and is_in_own:
             return {"broken": text, "module": isinstance(error, ModuleNotFoundError)}
         return {"error": type(error).__name__, "message": str(error), "traceback": text}
 
@@ -140,11 +150,12 @@ class Copy:
             self._loop.run_until_complete(asyncio.wait(tasks, timeout=1))
         self._loop.close()
         self._module, self._loop = None, asyncio.new_event_loop()
-        del sys.modules["__client__"]
+        for name in [name for name in sys.modules if self._is_own(name)]:
+            del sys.modules[name]
         gc.collect()
 
 
-def main(path: str) -> None:
+def main(path: str, settings: str) -> None:
     """Answer calls until standard input ends."""
     calls, replies = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -152,7 +163,7 @@ def main(path: str) -> None:
     sys.stdout = sys.stderr = open(2, "w", 1, "utf-8", "backslashreplace")  # noqa: SIM115
     sys.argv = [path]
     sys.path.insert(0, os.path.dirname(path))
-    copy = Copy(path)
+    copy = Copy(path, json.loads(settings))
 
     def reply(message: dict[str, Any]) -> None:
         replies.write(json.dumps(message).encode() + b"\n")
@@ -167,4 +178,4 @@ def main(path: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

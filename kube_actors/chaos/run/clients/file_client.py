@@ -49,6 +49,7 @@ class _Copy:
     ) -> None:
         self._name, self._file, self._tasks, self._logs = name, file, tasks, logs
         self._command = [*prefix, file.interpreter, "-B", _DRIVER, str(file.path)]
+        self._command.append(json.dumps(file.settings))
         self._process: Process | None = None
         self._has_started = False
 
@@ -73,9 +74,14 @@ class _Copy:
             await self._ended.wait()
             last = " | ".join(self._logs.last_lines(self._name))
             reply = Rejection(f"ended the client with code {process.returncode}", last)
-        self._scope.cancel()
-        await self._ended.wait()
+        await self.end()
         return reply
+
+    async def end(self) -> None:
+        """Kill the process, so that the next call has a new one."""
+        if self._process:
+            self._scope.cancel()
+            await self._ended.wait()
 
     async def _stack(self, process: Process) -> str:
         with anyio.move_on_after(_STACK_S), suppress(ProcessLookupError, ValueError):
@@ -128,28 +134,30 @@ class FileClient:
         self._idle = deque(make_copy(f"client/{number}") for number in range(1, _WRITERS + 1))
         self._free = anyio.Semaphore(_WRITERS)
         self._reader, self._objects = make_copy("client/reader"), objects
-        self._is_set_up = False
+        self._has_written = False
         self._stores: set[str] = set()
         """The workloads of which ``read_member`` can read a pod."""
 
     async def prepare(self) -> Rejection | None:
-        """Call ``setup`` until it has succeeded once, and find the pods of ``read_member``."""
-        if not self._is_set_up:
-            if isinstance(reply := await self._reader.call("setup", None, _START_S), Rejection):
-                return reply
-            self._is_set_up = True
-        rejection = None
+        """Call ``setup``."""
+        reply = await self._reader.call("setup", None, _START_S)
+        return reply if isinstance(reply, Rejection) else None
+
+    async def find_replicas(self) -> dict[str, Rejection]:
+        """Try ``read_member`` on each workload that has not answered it yet."""
+        unread: dict[str, Rejection] = {}
         for workload, pods in pods_by_workload(self._objects()).items():
             for address in filter(None, (pod["status"].get("podIP") for pod in pods)):
+                if workload in self._stores:
+                    break
                 reply = await self._reader.call("read_member", address, READ_S)
                 if isinstance(reply, Rejection):
-                    rejection = reply
+                    unread[workload] = reply
                 elif reply.get("missing"):
-                    return None
+                    return {}
                 else:
                     self._stores.add(workload)
-                    break
-        return None if self._stores else rejection
+        return {name: why for name, why in unread.items() if name not in self._stores}
 
     async def write(self, value: str) -> Rejection | None:
         """Let the copy that has waited longest write a value."""
@@ -157,7 +165,7 @@ class FileClient:
             await self._free.acquire()
         if waiting.cancelled_caught:
             return Rejection(TIMED_OUT, "all copies of the client were waiting")
-        copy = self._idle.popleft()
+        copy, self._has_written = self._idle.popleft(), True
         try:
             reply = await copy.call("write", value, WRITE_S)
         finally:
@@ -179,6 +187,9 @@ class FileClient:
         address = self._addresses().get(replica)
         if replica and not address:
             return Rejection("found its pod not ready")
+        if anew and self._has_written:  # A library may keep connections beyond the file's life.
+            self._has_written = False
+            await self._reader.end()
         function = "read_member" if replica else "read"
         reply = await self._reader.call(function, address, READ_S, reload=anew and not replica)
         if isinstance(reply, Rejection):

@@ -22,6 +22,10 @@ class HttpClient:
     async def prepare(self) -> None:
         """Do nothing: requests need no set-up."""
 
+    async def find_replicas(self) -> dict[str, Rejection]:
+        """Do nothing: the Service has the replicas."""
+        return {}
+
     async def write(self, value: str) -> Rejection | None:
         """Send the write."""
         exchange = Exchange(self._requests.write, value)

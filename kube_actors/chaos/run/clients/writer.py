@@ -21,6 +21,7 @@ READ_S: Final = 30.0
 _POLL_S: Final = 5.0
 _READING_SHARE: Final = 0.05
 """Reads during the faults take no more of the time, since a long one holds the clock."""
+_LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
 _RECENT_WRITES: Final = 3
@@ -40,6 +41,9 @@ class StoreClient(Protocol):
     async def prepare(self) -> Rejection | None:
         """Do what must precede the first write. It is repeated until it succeeds."""
 
+    async def find_replicas(self) -> dict[str, Rejection]:
+        """Look for further ``replicas``, and return why each other workload has none."""
+
     async def write(self, value: str) -> Rejection | None:
         """Write a value once."""
 
@@ -57,6 +61,7 @@ class Writer:
 
     Attributes:
         subject: The Service or workload that gets the writes.
+        unread: The workloads from whose pods the client could not read, with the reasons.
     """
 
     def __init__(
@@ -64,6 +69,7 @@ class Writer:
     ) -> None:
         self._check, self._client, self._now_s = check, client, now_s
         self.subject = ""
+        self.unread: dict[str, Rejection] = {}
         self._prefix, self._count = f"w{tag}n", 0
         self._writes: dict[str, Write] = {}
         self._earlier = 0
@@ -110,6 +116,9 @@ class Writer:
                 return NoFirstResponse("write" if self._count else "set-up", rejection)
         if rejection := await self._await_first_write(deadline_s):
             return NoFirstResponse("read", rejection)
+        await self._await_replicas()
+        if self.unread and self._client.replicas() == [""]:
+            return NoFirstResponse("read_member", next(iter(self.unread.values())))
         if not self._client.reads_all and any(
             read.counts for read in await self._read_replicas([f"{self._prefix}{0:08d}"])
         ):
@@ -153,6 +162,21 @@ class Writer:
             if anyio.current_time() >= deadline_s:
                 return None if self._before else reads[0].rejection
             await anyio.sleep(1)
+
+    async def _await_replicas(self) -> None:
+        """Give each replica time to serve a read, so that one that only lags is no standby."""
+        deadline_s, value = anyio.current_time() + _LAG_S, next(reversed(self._writes))
+        while True:
+            self.unread = await self._client.find_replicas()
+            answered = {read.replica for read in self._before if read.counts is not None}
+            if not answered.issuperset(self._client.replicas()):
+                reads = await self._read_replicas([value])
+                if fresh := {read.replica for read in reads if read.counts is not None}:
+                    self._before, answered = reads, fresh
+            is_whole = not self.unread and answered.issuperset(self._client.replicas())
+            if is_whole or anyio.current_time() >= deadline_s:
+                return
+            await anyio.sleep(_POLL_S)
 
     async def watch(self) -> None:
         """Read from one replica after the other, until ``read_back``."""
