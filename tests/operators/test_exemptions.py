@@ -41,10 +41,11 @@ from kube_actors.operators.record import (
     is_plain_name,
     public_values,
 )
+from kube_actors.operators.report import Verdict
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
-from kube_actors.operators.search import confirmation
+from kube_actors.operators.search import Baseline, confirmation
 from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
 
 HANDLED = "kopf.zalando.org/last-handled-configuration"
@@ -189,6 +190,19 @@ def appending(*entries: Any, store: Callable[..., tuple[Key, Any]] = data) -> Re
 def repeated_entry_in_the_status_or_in_data(bug: bool) -> Judged:
     store = data if bug else status
     return compared(appending(1, 1, 3, store=store), appending(1, 3, store=store))
+
+
+@case_of(exemptions.VARIES)
+def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Judged:
+    def charging(*sizes: int) -> Record:
+        return appending(*sizes, store=status)
+
+    record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 2)
+    baseline = Baseline.__new__(Baseline)
+    verdict = Verdict(fault_free, Mask())
+    vars(baseline).update(test=a_test(), verdict=verdict, _direct_creation_run=charging(3))
+    baseline.path_dependence(record)
+    return compared(record, fault_free, verdict.mask)
 
 
 @case_of(exemptions.HISTORY)

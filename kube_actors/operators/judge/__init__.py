@@ -35,6 +35,7 @@ from kube_actors.operators.judge.goal import (
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.paths import (
     ORACLE,
+    agreed_fields,
     cannot_satisfy,
     compare_paths,
     dependent_fields,
@@ -76,6 +77,7 @@ __all__ = [
     "VARIES",
     "Work",
     "add_finding",
+    "agreed_fields",
     "cannot_satisfy",
     "compare_paths",
     "without_reported",

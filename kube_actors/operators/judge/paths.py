@@ -70,6 +70,27 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
             yield Exempted(exemption, f"{key} {path}")
 
 
+def agreed_fields(
+    record: Record, fault_free: Record, direct: Record, mask: Mask
+) -> set[tuple[Key, str]]:
+    """Return the fields in which a run differs from the fault-free one, but not from ``direct``.
+
+    A string that holds a history is compared by its entries only beside a run in which it grew.
+    So one comparison may name ``.data.items``, and the other ``.data.items[0].charge``.
+    """
+    disputed = mask.compare(record, direct)
+
+    def is_disputed(key: Key, path: str) -> bool:
+        return any(
+            other in (path, COUNT) or path.startswith(f"{other}[") or other.startswith(f"{path}[")
+            for other in (each.path for each in disputed if each.key == key)
+        )
+
+    fields = {each[:2] for each in mask.compare(record, fault_free)}
+    fields -= {each[:2] for each in mask.inconsistencies(record, fault_free)}
+    return {field for field in fields if not is_disputed(*field)}
+
+
 def dependent_fields(
     reported: Sequence[Difference], changed: Record, direct: Record, mask: Mask
 ) -> list[tuple[Key, str]]:

@@ -22,6 +22,7 @@ from kube_actors.operators.judge import (
     VARIES,
     Mask,
     add_finding,
+    agreed_fields,
     compare_paths,
     exempted_by_rerun,
     exempted_in,
@@ -302,10 +303,7 @@ class Baseline:
         fault_free = self.verdict.fault_free
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
-        fields = {difference[:2] for difference in self.differences(record, fault_free)}
-        fields -= {difference[:2] for difference in self.differences(record, direct)}
-        fields -= {each[:2] for each in verdict.mask.inconsistencies(record, fault_free)}
-        if not fields:
+        if not (fields := agreed_fields(record, fault_free, direct, verdict.mask)):
             return None, None
         errors, doubtful = compare_paths(fault_free, direct, verdict.mask)
         differences = (*errors, *doubtful)
