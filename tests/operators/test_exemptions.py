@@ -240,6 +240,35 @@ def further_or_repeated_line_of_a_log_in_a_spec(bug: bool) -> Judged:
 
 
 @case_of(exemptions.HISTORY)
+def log_or_a_command_with_a_time_of_day(bug: bool) -> Judged:
+    line = "backup --at 02:00:00 --keep" if bug else "I0101 02:00:00.123 backups kept:"
+    return compared(*(writing((WIDGET, {"spec": {"args": [f"{line} {n}"]}})) for n in (1, 3)))
+
+
+@case_of(exemptions.HISTORY)
+def lines_with_a_time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
+    one, other = (writing(status(plan=[f"at {TIMES[0]} keep {n}"])) for n in (1, 3))
+    return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
+
+
+def noting(*lines: str, store: Callable[..., tuple[Key, Any]] = data) -> Record:
+    """Record a string that gains these lines, each with a time."""
+    timed = [f"{TIMES[0]} {line}\n" for line in lines]
+    return writing(*(store(items="".join(timed[: n + 1])) for n in range(len(timed))))
+
+
+@case_of(exemptions.HISTORY)
+def older_or_newest_line_of_a_text(bug: bool) -> Judged:
+    return compared(noting("charge 1" if bug else "charge 3"), noting("charge 1", "charge 3"))
+
+
+@case_of(exemptions.HISTORY)
+def newest_line_in_the_status_or_in_data(bug: bool) -> Judged:
+    store = data if bug else status
+    return compared(noting("ready", "resumed", store=store), noting("ready", store=store))
+
+
+@case_of(exemptions.HISTORY)
 def order_in_the_status_or_in_the_spec(bug: bool) -> Judged:
     part = "spec" if bug else "status"
     return compared(*(writing((WIDGET, {part: {"zones": list(each)}})) for each in ("ab", "ba")))

@@ -426,7 +426,9 @@ class _View:
                 normal[alias] = self._normalize(item, resource, f"{path}.{name}")
             return normal
         if isinstance(value, list):
-            if self._hides_history and is_log(value):
+            # Outside a status a history may be a ledger, whose newest line must not get lost.
+            may_be_log = self._hides_history and (not history or path.startswith(".status."))
+            if may_be_log and is_log(value, path, self._mask.given):
                 return "*"
             items = [self._normalize(item, resource, f"{path}[]") for item in value]
             is_unordered = self._hides_history and _UNORDERED.search(path)

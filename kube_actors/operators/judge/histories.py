@@ -15,6 +15,8 @@ import orjson
 from kube_actors.operators.record import Record, fields_of, has_time, is_custom
 
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
+_LEADING_TIME = re.compile(r"(\w+=)?([^a-z]|(?<=[A-Z])[a-z]{2}\b)*\d\d:\d\d:\d\d")
+"""Only a date, a level or a key such as ``time=`` comes before it."""
 
 
 class History(NamedTuple):
@@ -67,10 +69,20 @@ def find_histories(
     return {field: history for field, history in histories.items() if field not in rewritten}
 
 
-def is_log(value: Any) -> bool:
-    """Check for a list of lines with times. It records the way to a state, as a history does."""
-    lines = value if isinstance(value, list) else []
-    return bool(lines) and all(isinstance(line, str) and _LOG_LINE.search(line) for line in lines)
+def is_log(value: Any, path: str, given: Collection[str]) -> bool:
+    """Check for a list of lines with times. It records the way to a state, as a history does.
+
+    Each line begins with its time. In a status, a date from the clock may be anywhere in it.
+    """
+
+    def is_line(line: Any) -> bool:
+        if not (isinstance(line, str) and _LOG_LINE.search(line)) or line in given:
+            return False
+        if has_time(line, given):
+            return path.startswith(".status.") or bool(_LEADING_TIME.match(line))
+        return bool(_LEADING_TIME.match(line)) and not has_time(line, ())
+
+    return isinstance(value, list) and bool(value) and all(map(is_line, value))
 
 
 def entries_in(value: Any) -> list[Any]:

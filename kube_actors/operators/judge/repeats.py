@@ -152,7 +152,7 @@ class _Ledgers:
         return ledgers
 
     def _lists(self, key: Key, value: Any, path: str) -> Iterator[tuple[str, Any]]:
-        if (key.resource, path) in self._histories or is_log(value):
+        if (key.resource, path) in self._histories or is_log(value, path, self._given):
             yield path, value
         elif isinstance(value, dict):
             for name, item in value.items():
