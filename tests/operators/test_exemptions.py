@@ -24,6 +24,7 @@ from kube_actors.operators.judge import Drift, exemptions
 from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
 from kube_actors.operators.judge.review import exempted_against, exempted_in
+from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.ordering import Plan
 from kube_actors.operators.plan.steps import Step
 from kube_actors.operators.record import (
@@ -115,6 +116,54 @@ def confirmed(invariant: str, rerun: Record) -> Judged:
 def time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
     one, other = (writing(data(until=time)) for time in TIMES)
     return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
+
+
+def respelled(spec: Any, actual: Any, expected: Any) -> Judged:
+    """Compare two values in runs at the start of 2026, whose manifests have this ``spec``."""
+    metadata = {"creationTimestamp": TIMES[0]}
+    runs = (writing((CONFIG, {"metadata": metadata, "data": {"a": x}})) for x in (actual, expected))
+    return compared(*runs, Mask(given=given_values([{"spec": spec}])))
+
+
+@pytest.mark.parametrize(
+    "spelling",
+    [
+        "2026-01-01T10:00:0{}+00:00",
+        "2026-01-01 12:00:0{}.000+0200",
+        "2026/01/01 10:00:0{}",
+        "Thu, 01 Jan 2026 10:00:0{} GMT",
+        "2026010110000{}",
+        "176726160{}",
+        "176726160{}000",
+    ],
+)
+@pytest.mark.parametrize("second", [1, 5])
+def test_an_instant_of_the_manifests_is_compared_in_any_spelling(
+    spelling: str, second: int
+) -> None:
+    judged = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))
+    assert judged.is_finding == (second == 1)
+
+
+@case_of(exemptions.ISSUED)
+def new_uuid_or_that_of_the_manifests_in_lower_case(bug: bool) -> Judged:
+    return respelled(UUIDS[0 if bug else 2].upper(), *UUIDS[:2])
+
+
+@case_of(exemptions.ISSUED)
+def number_near_the_clock_or_far_from_it(bug: bool) -> Judged:
+    return respelled({}, *((1_800_000_000, 1_900_000_000) if bug else (1767225601, 1767225699)))
+
+
+@case_of(exemptions.ISSUED)
+def expiry_date_after_the_same_lifetime_or_another(bug: bool) -> Judged:
+    dates = (1767225600 + 86400 * 365, 1767225609.25 + 86400 * (30 if bug else 365))
+    return respelled({}, *(f"expires={date}" for date in dates))
+
+
+@case_of(exemptions.ISSUED)
+def close_numbers_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
+    return respelled({"bytes": 1_800_000_000} if bug else {}, "1800000000", "1800000512")
 
 
 @case_of(exemptions.ISSUED)

@@ -44,6 +44,7 @@ from kube_actors.operators.record import (
     Key,
     Record,
     State,
+    clock_of,
     differing,
     field_rank,
     fields_of,
@@ -314,7 +315,7 @@ class _Comparison:
         """Group each run's compared fields by alias, which several generated names may share."""
         states = []
         for record in self._records:
-            view = _View(self._mask, record.end, self._histories, rules)
+            view = _View(self._mask, record.end, self._histories, rules, clock_of(record.end))
             by_alias: dict[Key, list[Fields]] = defaultdict(list)
             for key, obj in record.end.items():
                 alias = view.aliases[key]
@@ -372,8 +373,10 @@ class _View:
         objects: State,
         histories: Histories | None = None,
         rules: Collection[Exemption] = _RULES,
+        clock_s: int | None = None,
     ) -> None:
         self._mask = mask
+        self._clock_s = clock_s
         self._hides_issued = ISSUED in rules
         self._hides_ignored = IGNORED in rules
         self._hides_bookkeeping = BOOKKEEPING in rules
@@ -435,8 +438,11 @@ class _View:
             return sorted(items, key=_sort_key) if is_unordered else items
         if isinstance(value, str):
             return self._normalize_text(value)
-        is_issued = self._hides_issued and mask_volatile(str(value), self._mask.given) == "*"
+        is_issued = self._hides_issued and self._without_volatile(str(value)) == "*"
         return "*" if is_issued else value
+
+    def _without_volatile(self, text: str) -> str:
+        return mask_volatile(text, self._mask.given, self._clock_s)
 
     def _normalize_text(self, text: str) -> str:
         if text not in self._texts:
@@ -445,7 +451,7 @@ class _View:
                 normal = _COPIED_TYPE.sub("", _KOPF_RETRIES.sub("*", normal))
             if self._hides_issued:
                 normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
-                normal = mask_volatile(normal, self._mask.given)
+                normal = self._without_volatile(normal)
             self._texts[text] = normal
         return self._texts[text]
 

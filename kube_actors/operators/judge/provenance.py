@@ -15,13 +15,18 @@ from typing import Any
 from kube_actors.api import Object
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.record import (
+    NEAR_S,
+    UNIX_TIME,
     Difference,
     Key,
     Record,
+    clock_of,
     field_rank,
     fields_of,
     is_custom,
+    is_given,
     key_of,
+    unix_seconds,
 )
 
 _ASSIGNED = {
@@ -38,6 +43,7 @@ _SERVER_FIELDS = re.compile(
 )
 _WORD = r"\d+(?:\.\d+){3}|[0-9a-z]*\d[0-9a-z]*"
 _NUMBER = re.compile(r"(\d+)")
+_UNIX_TIME = re.compile(f"({UNIX_TIME})")
 _INDEX = re.compile(r"\[[^]]*\]")
 
 
@@ -81,8 +87,9 @@ class Issued:
         texts = [str(value) for value in values]
         if not all(map(_NUMBER.search, texts)):
             return False
-        is_given = all(text in given for text in texts)
-        if not is_given:
+        are_given = all(text in given for text in texts)
+        if not are_given:
+            texts = self._without_deadlines(other, texts, given)
             texts = self._without_assigned(other, *texts)
         # The split puts the numbers at the odd indexes, and the text between them at the even.
         parts, other_parts = map(_NUMBER.split, texts)
@@ -93,7 +100,7 @@ class Issued:
             other_number = other_parts[index]
             if number == other_number:
                 continue
-            if not is_given:
+            if not are_given:
                 keys = self._keys_with_revision(number)
                 if keys & other._keys_with_revision(other_number):
                     continue
@@ -102,6 +109,23 @@ class Issued:
             if sources.isdisjoint(other_sources):
                 return False
         return True
+
+    def _without_deadlines(
+        self, other: "Issued", texts: list[str], given: Collection[str]
+    ) -> list[str]:
+        """Replace the Unix times that lie about as far from each run's clock with ``*``."""
+        parts, other_parts = map(_UNIX_TIME.split, texts)
+        for index in range(1, min(len(parts), len(other_parts)), 2):
+            numbers = parts[index], other_parts[index]
+            seconds, other_seconds = (unix_seconds(number) or 0 for number in numbers)
+            drift_s = (seconds - self._clock_s) - (other_seconds - other._clock_s)
+            if abs(drift_s) <= NEAR_S and not any(is_given(number, given) for number in numbers):
+                parts[index] = other_parts[index] = "*"
+        return ["".join(parts), "".join(other_parts)]
+
+    @cached_property
+    def _clock_s(self) -> int:
+        return clock_of(self._record.end) or 0
 
     def _without_assigned(self, other: "Issued", actual: str, expected: str) -> list[str]:
         """Replace the words that both runs assigned for the same purpose with ``*``."""

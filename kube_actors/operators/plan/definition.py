@@ -13,7 +13,7 @@ from kube_actors.node.images import PythonImage, parse_images
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
-from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, find_volatile
+from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
 from kube_actors.operators.runners import Operator, at_date, given_arguments
 from kube_actors.operators.stand_ins import read_script
 from kube_actors.serialization import read_document
@@ -221,4 +221,4 @@ def given_values(objects: Iterable[Object]) -> frozenset[str]:
     """Return the values in the user's manifests, and the times and UUIDs inside them."""
     plain = (obj for obj in objects if obj.get("kind") != "CustomResourceDefinition")
     values = {str(value) for obj in plain for _, value in fields_of(obj)}
-    return frozenset(values.union(*map(find_volatile, values)))
+    return frozenset(values.union(*map(given_forms, values)))

@@ -37,6 +37,7 @@ from kube_actors.operators.record.fields import (
     name_ends_with,
     truncated,
 )
+from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, clock_of, unix_seconds
 from kube_actors.operators.record.logs import (
     LoggedError,
     error_signatures,
@@ -69,8 +70,10 @@ from kube_actors.operators.record.record import (
     facts_of,
     failures,
     find_volatile,
+    given_forms,
     has_time,
     is_custom,
+    is_given,
     is_successful_write,
     is_write,
     key_of,
@@ -82,6 +85,10 @@ from kube_actors.operators.record.record import (
 from kube_actors.operators.record.spellings import with_spellings
 
 __all__ = [
+    "NEAR_S",
+    "UNIX_TIME",
+    "clock_of",
+    "unix_seconds",
     "COUNT",
     "Change",
     "CleanUpStarted",
@@ -128,7 +135,9 @@ __all__ = [
     "field_rank",
     "fields_of",
     "find_volatile",
+    "given_forms",
     "has_time",
+    "is_given",
     "is_annotation",
     "is_custom",
     "is_error",

@@ -14,6 +14,7 @@ from kube_actors.api import Object
 from kube_actors.faults import WRITES, Traced
 from kube_actors.invariants import Violation
 from kube_actors.operators.record.events import Change, Exited, Key, LogLine, Moment, Remark, State
+from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of, unix_seconds
 
 INVARIANTS: Mapping[str, str] = {
     "expect": "what is expected comes true once the faults have stopped",
@@ -50,10 +51,11 @@ _TIME = (
     r"( [+-]\d{4} \w+ m=\+[\d.]+)?"  # Go adds its monotonic clock.
     r"|\b[A-Z][a-z]{2}(, \d\d \w{3} \d{4}| \w{3} [ \d]\d) \d\d:\d\d:\d\d"  # HTTP and ctime
     r"|\b\d{4}/\d\d/\d\d \d\d:\d\d:\d\d"
-    r"|\b20\d{6}[-tT]?\d{6}Z?\b|\b1[7-9]\d{8}((\d{3}){1,3}|\.\d+)?\b"
+    r"|\b20\d{6}[-tT]?\d{6}Z?\b|" + UNIX_TIME
 )
 _TIMES = re.compile(_TIME.encode())
-_VOLATILE = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|kube-api-access-\w{5}|" + _TIME)
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_VOLATILE = re.compile(rf"{_UUID.pattern}|kube-api-access-\w{{5}}|{_TIME}")
 
 
 def key_of(line: Traced) -> Key:
@@ -67,9 +69,29 @@ def is_custom(key: Key) -> bool:
     return "." in key.group and not key.group.endswith(".k8s.io")
 
 
-def mask_volatile(text: str, given: Collection[str] = ()) -> str:
-    """Replace the times and uids in a string with ``*``, unless the user has ``given`` them."""
-    return _VOLATILE.sub(lambda match: match[0] if match[0] in given else "*", text)
+def mask_volatile(text: str, given: Collection[str] = (), clock_s: int | None = None) -> str:
+    """Replace the times and uids in a string with ``*``, unless the user has ``given`` them.
+
+    If the run's ``clock_s`` is known, a bare number is a time only if it is near that.
+    """
+
+    def masked(match: re.Match[str]) -> str:
+        seconds = unix_seconds(match[0])
+        is_far = seconds is not None and clock_s is not None and abs(seconds - clock_s) > NEAR_S
+        return match[0] if is_far or is_given(match[0], given) else "*"
+
+    return _VOLATILE.sub(masked, text)
+
+
+def given_forms(text: str) -> set[str]:
+    """Return the times and uids in a string of the user's, as ``is_given`` looks them up."""
+    found = find_volatile(text) | set(_UUID.findall(text.lower()))
+    return found | {f"@{instant}" for instant in map(instant_of, found) if instant is not None}
+
+
+def is_given(value: str, given: Collection[str]) -> bool:
+    """Check whether the user has ``given`` a value, or the same instant in another spelling."""
+    return bool(given) and (value in given or f"@{instant_of(value)}" in given)
 
 
 def find_volatile(text: str) -> set[str]:
@@ -79,7 +101,7 @@ def find_volatile(text: str) -> set[str]:
 
 def has_time(text: str, given: Collection[str]) -> bool:
     """Check whether a string contains a time that the user has not ``given``."""
-    return any(match[0] not in given for match in re.finditer(_TIME, text))
+    return any(not is_given(match[0], given) for match in re.finditer(_TIME, text))
 
 
 def digest(value: bytes) -> str:
@@ -98,7 +120,7 @@ def redact_secret(
     """
 
     def masked(time: re.Match[bytes]) -> bytes:
-        return time[0] if time[0].decode() in given else b"*"
+        return time[0] if is_given(time[0].decode(), given) else b"*"
 
     # kubectl and kopf keep a copy of the whole object in an annotation.
     annotations = secret["metadata"].get("annotations") or {}
