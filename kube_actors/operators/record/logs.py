@@ -65,8 +65,9 @@ def split_log(
     offsets = [write[0] for write in writes]
     offset = 0
     lines = []
-    for raw in output.split(b"\n"):
-        if text := _COLOR.sub("", raw.decode(errors="replace")).rstrip():
+    whole = _redacted_across_lines(output.decode(errors="replace"), secrets)
+    for raw, decoded in zip(output.split(b"\n"), whole.split("\n"), strict=True):
+        if text := _COLOR.sub("", decoded).rstrip():
             text = _redacted(text, redactions)
             # Reading a structured line undoes escapes, which may have disguised a secret.
             if redactions and "\\" in text:
@@ -82,6 +83,16 @@ def split_log(
             lines += [LogLine(at_s, position, part[:_LINE_MAX]) for part in texts]
         offset += len(raw) + 1
     return lines[-_LINES_MAX:]
+
+
+def _redacted_across_lines(text: str, secrets: Mapping[str, str]) -> str:
+    """Replace each line of the values that have several, however short it is."""
+    for value, replacement in secrets.items():
+        if "\n" in value:
+            mark = replacement.replace("\n", " ")
+            lines = (mark if line.strip() else line for line in value.split("\n"))
+            text = text.replace(value, "\n".join(lines))
+    return text
 
 
 def _redacted(text: str, redactions: Mapping[str, str]) -> str:

@@ -3,7 +3,9 @@
 import html
 import re
 from base64 import b64encode
+from bisect import bisect_right
 from collections.abc import Iterator, Mapping
+from functools import cached_property
 from typing import TypeVar
 
 _T = TypeVar("_T")
@@ -15,17 +17,81 @@ _BACKSLASHES_MAX = 8
 """Each level of quoting doubles them, as when a line of JSON holds the repr of other JSON."""
 _ESCAPE = rf"\\{{1,{_BACKSLASHES_MAX}}}"
 _URL_SAFE = str.maketrans("+/", "-_")
+_LONG, _SHORT_MIN, _WRAPPED_MIN = 8, 6, 16
+"""A value that is not long may be in a text by chance, and one that is wrapped even more so."""
+_MIXED = re.compile(r"(?=.*[A-Za-z])(?=.*[^A-Za-z_./:-])\S+")
+_SETTING = re.compile(
+    r"(v|tlsv?|http/)?[\d.]+([a-z]{1,2})?|(\d+[hms])+|(sha|aes|rsa|base|utf|latin)-?\d+(mb\d)?"
+    r"|(ed|x)25519",
+    re.IGNORECASE,
+)
+"""Versions, quantities, and the names of algorithms and encodings."""
+_WORD_START = r"(?:(?<![\w-])|(?<=\\[nt])|(?<=\dm))"
+"""An escaped line break or a color may come before a word."""
+_LAYOUT = re.compile(r"""(?:\\[nrt]|[\s\\'"])+""")
+"""What wrapping and indenting add, with the quotes and escapes that YAML needs for it."""
+_LINE_BREAK = re.compile(r"\n|\\n")
 
 
 def with_spellings(values: Mapping[str, _T], text: str) -> dict[str, _T]:
-    """Return the ``values``, each followed by the other ways in which ``text`` spells it."""
+    """Return the ``values``, each followed by the other ways in which ``text`` spells it.
+
+    A short value is left out, unless it looks like a password and ``text`` has it as a word.
+    """
     spelled: dict[str, _T] = {}
+    unwrapped = _Unwrapped(text)
     for value, meaning in values.items():
-        spelled[value] = meaning
-        for spelling in (*_quoted(value, text), *_in_base64(value, text)):
-            if spelling not in values:
+        if len(value) >= _LONG:
+            spellings = [value, *_quoted(value, text)]
+            for form in (value, *_base64_forms(value)):
+                spellings += unwrapped.find(form)
+        elif len(value) >= _SHORT_MIN and _MIXED.fullmatch(value) and not _SETTING.fullmatch(value):
+            spellings = [form for form in (value, *_quoted(value, text)) if _has_word(text, form)]
+        else:
+            continue
+        for spelling in (*spellings, *(form for form in _base64_forms(value) if form in text)):
+            if spelling == value or spelling not in values:
                 spelled.setdefault(spelling, meaning)
     return spelled
+
+
+def _has_word(text: str, word: str) -> bool:
+    return word in text and bool(re.search(rf"{_WORD_START}{re.escape(word)}(?![\w-])", text))
+
+
+class _Unwrapped:
+    """A text without its layout, in which to find values that are spread over several lines."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+
+    def find(self, value: str) -> Iterator[str]:
+        """Yield the passages that are the value, apart from line breaks and indentation."""
+        bare = _LAYOUT.sub("", value)
+        start = self._bare.find(bare) if len(bare) >= _WRAPPED_MIN else -1
+        while start >= 0:
+            end = start + len(bare)
+            passage = self._text[self._position(start) : self._position(end - 1) + 1]
+            if _LINE_BREAK.search(passage):
+                yield passage
+            start = self._bare.find(bare, end)
+
+    @cached_property
+    def _bare(self) -> str:
+        return _LAYOUT.sub("", self._text)
+
+    @cached_property
+    def _gaps(self) -> tuple[list[int], list[int]]:
+        """Where layout was removed from the bare text, and how much of it up to there."""
+        indexes, removed = [0], [0]
+        for gap in _LAYOUT.finditer(self._text):
+            indexes.append(gap.start() - removed[-1])
+            removed.append(removed[-1] + len(gap[0]))
+        return indexes, removed
+
+    def _position(self, index: int) -> int:
+        indexes, removed = self._gaps
+        return index + removed[bisect_right(indexes, index) - 1]
 
 
 def _quoted(value: str, text: str) -> list[str]:
@@ -64,14 +130,12 @@ def _character(character: str) -> str:
     return f"(?:{'|'.join(dict.fromkeys(forms))})"
 
 
-def _in_base64(value: str, text: str) -> Iterator[str]:
-    """Find a value in the base64 of a longer text, such as ``user:password``.
+def _base64_forms(value: str) -> Iterator[str]:
+    """Yield the digits of a value in the base64 of a longer text, such as ``user:password``.
 
     Its digits depend on its offset modulo 3. Those at its ends also depend on its neighbours.
     """
     for offset in range(3):
         data = bytes(offset) + value.encode()
         digits = b64encode(data).decode()[(offset * 8 + 5) // 6 : len(data) * 8 // 6]
-        for spelling in (digits, digits.translate(_URL_SAFE)):
-            if spelling in text:
-                yield spelling
+        yield from dict.fromkeys((digits, digits.translate(_URL_SAFE)))

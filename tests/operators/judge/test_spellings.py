@@ -2,13 +2,17 @@
 
 import html
 import json
-from base64 import b64encode, urlsafe_b64encode
+import textwrap
+from base64 import b64encode, encodebytes, urlsafe_b64encode
 from collections.abc import Callable
 from urllib.parse import quote, quote_plus
 
 import pytest
+import yaml
 
-from kube_actors.operators.record import with_spellings
+from kube_actors.operators import Command, Key, OperatorTest, Record
+from kube_actors.operators.record import split_log, with_spellings
+from kube_actors.operators.run.observer import Observer
 
 VALUE = "xyzzy/Pa55+w0 rd&<\"q'\\\\é\x7f\n😀~~~???end"
 ENCODINGS: dict[str, Callable[[str], str]] = {
@@ -41,3 +45,50 @@ def test_an_encoded_value_is_found_whole_and_a_similar_one_is_not(
     assert spelling in text
     assert len(text) - len(spelling) <= 14
     assert [*with_spellings({VALUE: "password"}, encode(VALUE.replace("&", "!")))] == [VALUE]
+
+
+BODY = "MC4CAQAwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpezJpGXA7rAMcrn9g"
+PEM = f"-----BEGIN PRIVATE KEY-----\n{BODY}\nQz9=\n-----END PRIVATE KEY-----\n"
+LAYOUTS: dict[str, Callable[[str], str]] = {
+    "yaml": lambda value: yaml.safe_dump({"data": {"key": value}}),
+    "yaml block": lambda value: yaml.safe_dump({"key": value}, default_style="|"),
+    "yaml in quotes": lambda value: yaml.safe_dump({"key": value}, default_style='"', width=20),
+    "yaml in json": lambda value: json.dumps(yaml.safe_dump({"key": value})),
+    "indented": lambda value: textwrap.indent(value, "\t"),
+    "folded": lambda value: textwrap.fill(value, 30),
+    "wrapped base64": lambda value: encodebytes(value.encode()).decode(),
+}
+
+
+@pytest.mark.parametrize("lay_out", LAYOUTS.values(), ids=list(LAYOUTS))
+def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
+    lay_out: Callable[[str], str],
+) -> None:
+    text = f"before {lay_out(PEM)} after"
+    found = with_spellings({PEM: "?"}, text)
+    assert any(spelling in text for spelling in found)
+    left = "".join(line.text for line in split_log(text.encode(), [(0, 0.0, 0)], found))
+    assert left.startswith("before")
+    assert left.endswith("after")
+    assert not any(part in left for part in ("MC4C", "rn9g", "Qz9", "LS0t"))
+    assert [*with_spellings({PEM: "?"}, lay_out(PEM.replace("Vpg", "Vph")))] == [PEM]
+
+
+@pytest.mark.parametrize(
+    ("value", "log", "is_found"),
+    [
+        ("hunter2", "password: hunter2.", True),
+        ("p@ssw!", "app:p%40ssw%21@db", True),
+        ("admin", "{'password': 'YWRtaW4='}", True),
+        ("hunter2", "hunter23 and pod hunter2-0", False),
+        *((word, f"is {word} now", False) for word in ("admin", "true", "5432", "root", "us-east")),
+        *((word, f"is {word} now", False) for word in ("v1.2.3", "sha256", "1000Mi", "utf8mb4")),
+    ],
+)
+def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
+    value: str, log: str, is_found: bool
+) -> None:
+    observer = Observer(OperatorTest(Command("true", skip_idle=False), steps="wait 1s"), Record(0))
+    secret = {"metadata": {}, "data": {"password": b64encode(value.encode()).decode()}}
+    observer._redact(Key("", "secrets", "n", "login"), secret)
+    assert any(spelling in log for spelling in with_spellings(observer.secrets, log)) == is_found
