@@ -73,6 +73,19 @@ def test_a_search_that_proves_nothing_is_green_in_no_format(tmp_path: Path) -> N
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
 
 
+@pytest.mark.parametrize(
+    ("timed_out", "injected", "advice"),
+    [(True, 0, "a longer --time)"), (False, 0, "--runs 0)"), (True, 1, "with faults")],
+)
+def test_the_advice_names_what_kept_the_faults_away(
+    timed_out: bool, injected: int, advice: str
+) -> None:
+    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER])
+    record = writing(*UPDATES)
+    gap = find_gap(test, record, Mask(), wanted_faults=True, injected=injected, timed_out=timed_out)
+    assert Verdict(record, Mask(), runs=injected, gap=gap).headline.endswith(advice)
+
+
 def test_junit_shows_a_finding_that_no_runs_case_has() -> None:
     record = Record(0)
     record.violate("path-independence", "it differs")

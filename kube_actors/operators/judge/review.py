@@ -113,14 +113,21 @@ class Gap(Enum):
 
     NO_FAULT = auto()
     NOTHING_COMPARED = auto()
+    OUT_OF_TIME = auto()
 
 
 def find_gap(
-    test: OperatorTest, fault_free: Record, mask: Mask, *, wanted_faults: bool, injected: int
+    test: OperatorTest,
+    fault_free: Record,
+    mask: Mask,
+    *,
+    wanted_faults: bool,
+    injected: int,
+    timed_out: bool = False,
 ) -> Gap | None:
     """Return why a search proves nothing, given the runs in which a fault was ``injected``."""
     if wanted_faults and not injected:
-        return Gap.NO_FAULT
+        return Gap.OUT_OF_TIME if timed_out else Gap.NO_FAULT
     compares = injected and not (test.expect or test.always or "final-state" in test.without)
     if compares and hides_all_work(mask, fault_free, len(test.steps)):
         return Gap.NOTHING_COMPARED

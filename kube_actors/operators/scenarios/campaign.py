@@ -9,7 +9,7 @@ from pathlib import Path
 
 from attrs import evolve
 
-from kube_actors.campaign import Budget, Round, run_rounds
+from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.operators.judge import Mask, index_of_cause
 from kube_actors.operators.plan import (
     InjectionPoint,
@@ -203,7 +203,8 @@ class _Campaign:
             with self.checkpoints:
                 self.run()
             wanted_faults = self._with_faults and self._limits.runs_max > 0
-            note_gap(self._verdict, self._test, wanted_faults=wanted_faults)
+            timed_out = self._limits.reached is Limit.TIME
+            note_gap(self._verdict, self._test, wanted_faults=wanted_faults, timed_out=timed_out)
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""

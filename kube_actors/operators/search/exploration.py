@@ -91,6 +91,7 @@ def search(
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
         runs = _Runs(baseline, findings_max, progress, accepted_ids)
+        timed_out = False
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - verdict.covered}:
@@ -103,18 +104,26 @@ def search(
             plans = _plans(test, verdict, seeds, explore, option)
             runs.make(plans, budget, expired)
             wanted_faults = bool(plans and budget)
-        note_gap(verdict, test, wanted_faults=wanted_faults)
+            timed_out = verdict.missed == verdict.runs < min(len(plans), budget) and expired()
+        note_gap(verdict, test, wanted_faults=wanted_faults, timed_out=timed_out)
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
     return verdict
 
 
-def note_gap(verdict: Verdict, test: OperatorTest, *, wanted_faults: bool) -> None:
+def note_gap(
+    verdict: Verdict, test: OperatorTest, *, wanted_faults: bool, timed_out: bool = False
+) -> None:
     """Mark a finished search that proves nothing."""
     injected = verdict.runs - verdict.missed
     verdict.gap = find_gap(
-        test, verdict.fault_free, verdict.mask, wanted_faults=wanted_faults, injected=injected
+        test,
+        verdict.fault_free,
+        verdict.mask,
+        wanted_faults=wanted_faults,
+        injected=injected,
+        timed_out=timed_out,
     )
 
 
