@@ -246,7 +246,7 @@ def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Ju
     def charging(*sizes: int) -> Record:
         return appending(*sizes, store=status)
 
-    record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 2)
+    record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 5)
     baseline = Baseline.__new__(Baseline)
     verdict = Verdict(fault_free, Mask())
     vars(baseline).update(test=a_test(), verdict=verdict, _direct_creation_run=charging(3))
