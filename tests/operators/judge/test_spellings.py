@@ -74,6 +74,7 @@ def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
     assert [*with_spellings({PEM: "?"}, lay_out(PEM.replace("Vpg", "Vph")))] == [PEM]
 
 
+@pytest.mark.anyio
 @pytest.mark.parametrize(
     ("value", "log", "is_found"),
     [
@@ -85,7 +86,7 @@ def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
         *((word, f"is {word} now", False) for word in ("v1.2.3", "sha256", "1000Mi", "utf8mb4")),
     ],
 )
-def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
+async def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
     value: str, log: str, is_found: bool
 ) -> None:
     observer = Observer(OperatorTest(Command("true", skip_idle=False), steps="wait 1s"), Record(0))
