@@ -24,6 +24,7 @@ from kube_actors.operators.judge import Drift, exemptions
 from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
 from kube_actors.operators.judge.review import exempted_against, exempted_in
+from kube_actors.operators.plan.definition import given_values
 from kube_actors.operators.plan.ordering import Plan
 from kube_actors.operators.plan.steps import Step
 from kube_actors.operators.record import (
@@ -41,10 +42,11 @@ from kube_actors.operators.record import (
     is_plain_name,
     public_values,
 )
+from kube_actors.operators.report import Verdict
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
-from kube_actors.operators.search import confirmation
+from kube_actors.operators.search import Baseline, confirmation
 from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
 
 HANDLED = "kopf.zalando.org/last-handled-configuration"
@@ -114,6 +116,54 @@ def confirmed(invariant: str, rerun: Record) -> Judged:
 def time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
     one, other = (writing(data(until=time)) for time in TIMES)
     return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
+
+
+def respelled(spec: Any, actual: Any, expected: Any) -> Judged:
+    """Compare two values in runs at the start of 2026, whose manifests have this ``spec``."""
+    metadata = {"creationTimestamp": TIMES[0]}
+    runs = (writing((CONFIG, {"metadata": metadata, "data": {"a": x}})) for x in (actual, expected))
+    return compared(*runs, Mask(given=given_values([{"spec": spec}])))
+
+
+@pytest.mark.parametrize(
+    "spelling",
+    [
+        "2026-01-01T10:00:0{}+00:00",
+        "2026-01-01 12:00:0{}.000+0200",
+        "2026/01/01 10:00:0{}",
+        "Thu, 01 Jan 2026 10:00:0{} GMT",
+        "2026010110000{}",
+        "176726160{}",
+        "176726160{}000",
+    ],
+)
+@pytest.mark.parametrize("second", [1, 5])
+def test_an_instant_of_the_manifests_is_compared_in_any_spelling(
+    spelling: str, second: int
+) -> None:
+    judged = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))
+    assert judged.is_finding == (second == 1)
+
+
+@case_of(exemptions.ISSUED)
+def new_uuid_or_that_of_the_manifests_in_lower_case(bug: bool) -> Judged:
+    return respelled(UUIDS[0 if bug else 2].upper(), *UUIDS[:2])
+
+
+@case_of(exemptions.ISSUED)
+def number_near_the_clock_or_far_from_it(bug: bool) -> Judged:
+    return respelled({}, *((1_800_000_000, 1_900_000_000) if bug else (1767225601, 1767225699)))
+
+
+@case_of(exemptions.ISSUED)
+def expiry_date_after_the_same_lifetime_or_another(bug: bool) -> Judged:
+    dates = (1767225600 + 86400 * 365, 1767225609.25 + 86400 * (30 if bug else 365))
+    return respelled({}, *(f"expires={date}" for date in dates))
+
+
+@case_of(exemptions.ISSUED)
+def close_numbers_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
+    return respelled({"bytes": 1_800_000_000} if bug else {}, "1800000000", "1800000512")
 
 
 @case_of(exemptions.ISSUED)
@@ -191,6 +241,19 @@ def repeated_entry_in_the_status_or_in_data(bug: bool) -> Judged:
     return compared(appending(1, 1, 3, store=store), appending(1, 3, store=store))
 
 
+@case_of(exemptions.VARIES)
+def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Judged:
+    def charging(*sizes: int) -> Record:
+        return appending(*sizes, store=status)
+
+    record, fault_free = charging(1 if bug else 3), charging(1, 3 if bug else 5)
+    baseline = Baseline.__new__(Baseline)
+    verdict = Verdict(fault_free, Mask())
+    vars(baseline).update(test=a_test(), verdict=verdict, _direct_creation_run=charging(3))
+    baseline.path_dependence(record)
+    return compared(record, fault_free, verdict.mask)
+
+
 @case_of(exemptions.HISTORY)
 def return_to_a_state_or_a_repeated_batch(bug: bool) -> Judged:
     record = appending("up", "tax", "up", "tax") if bug else appending("up", "down", "up", "tax")
@@ -223,6 +286,35 @@ def further_or_repeated_line_of_a_log_in_a_spec(bug: bool) -> Judged:
         return writing((WIDGET, {"spec": {"done": [f"{TIMES[0]} {line}" for line in lines]}}))
 
     return compared(logging("charged" if bug else "failed", "charged"), logging("charged"))
+
+
+@case_of(exemptions.HISTORY)
+def log_or_a_command_with_a_time_of_day(bug: bool) -> Judged:
+    line = "backup --at 02:00:00 --keep" if bug else "I0101 02:00:00.123 backups kept:"
+    return compared(*(writing((WIDGET, {"spec": {"args": [f"{line} {n}"]}})) for n in (1, 3)))
+
+
+@case_of(exemptions.HISTORY)
+def lines_with_a_time_from_the_clock_or_from_the_manifests(bug: bool) -> Judged:
+    one, other = (writing(status(plan=[f"at {TIMES[0]} keep {n}"])) for n in (1, 3))
+    return compared(one, other, Mask(given=frozenset(TIMES if bug else ())))
+
+
+def noting(*lines: str, store: Callable[..., tuple[Key, Any]] = data) -> Record:
+    """Record a string that gains these lines, each with a time."""
+    timed = [f"{TIMES[0]} {line}\n" for line in lines]
+    return writing(*(store(items="".join(timed[: n + 1])) for n in range(len(timed))))
+
+
+@case_of(exemptions.HISTORY)
+def older_or_newest_line_of_a_text(bug: bool) -> Judged:
+    return compared(noting("charge 1" if bug else "charge 3"), noting("charge 1", "charge 3"))
+
+
+@case_of(exemptions.HISTORY)
+def newest_line_in_the_status_or_in_data(bug: bool) -> Judged:
+    store = data if bug else status
+    return compared(noting("ready", "resumed", store=store), noting("ready", store=store))
 
 
 @case_of(exemptions.HISTORY)
