@@ -295,7 +295,7 @@ class ChaosRun(ClusterRun[Record]):
             return tuple(g for g in found if self._plan.real_time or len(g.workloads) == 1)
 
         if groups() or (writer and self._plan.real_time):
-            await survey.measure(writer and writer.burst)
+            await survey.measure(writer.burst if writer else None)
         self._add(groups=groups())
         if writer:
             if self._plan.client and not self._load.has_targets:
