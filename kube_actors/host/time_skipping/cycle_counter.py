@@ -70,7 +70,9 @@ class CycleCounters:
             progress = self._progress.get(process.pid)
             if not progress or progress.clocks is not process.clocks:
                 progress = self._progress[process.pid] = _Progress(process)
-            size = field(process.status or next(iter(threads)).status(), b"VmLib")
+            # The last status may be that of a thread that was exiting, which shows no memory.
+            is_whole = b"\nVmLib:" in process.status
+            size = field(process.status if is_whole else next(iter(threads)).status(), b"VmLib")
             if size != progress.size:
                 progress.hold = self._change_all(process, threads, progress)
                 progress.size = size

@@ -5,9 +5,11 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from tests.host.time_skipping.driver import skipped
 from tests.programs import find_program
 
@@ -138,3 +140,10 @@ def test_valkey_runs_its_periodic_work_at_its_rate():
     assert received == "b''"
     assert 20 <= float(waited_s) < 25
     assert status.skipped_s > 10
+
+
+def test_the_status_of_a_thread_that_was_exiting_does_not_hold_the_clock(monkeypatch):
+    monkeypatch.setattr(CycleCounters, "_change_all", lambda *_: "")
+    process = SimpleNamespace(pid=os.getpid(), name="server", clocks=None, status=b"State:\tR\n")
+    thread = SimpleNamespace(status=Path("/proc/self/status").read_bytes)
+    assert CycleCounters(None, None).follow(process, [thread]) == ""
