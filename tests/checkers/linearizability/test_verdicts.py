@@ -260,6 +260,7 @@ def test_checker_and_recording_import_no_cluster_code(part: str) -> None:
         "kube_actors._base.frozen",
         "kube_actors.campaign",
         "kube_actors.checkers",
+        "kube_actors.checkers.reads",
         "kube_actors.checkers.writes",
         "kube_actors.delta_debugging",
         "kube_actors.invariants",
