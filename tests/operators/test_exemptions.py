@@ -524,6 +524,13 @@ def name_of_a_user_or_a_generated_value_under_its_key(bug: bool) -> Judged:
 
 
 @case_of(exemptions.NOT_SECRET)
+def name_of_a_database_beside_a_password_or_in_its_place(bug: bool) -> Judged:
+    is_name = is_plain_name("db", "open-sesame", ["db", "username" if bug else "password"])
+    secret = SecretValue("db", Key("", "secrets", "n", "login"))
+    return Judged(not is_name, exempted_in(Record(0, logged_names=(secret,) * is_name), Mask()))
+
+
+@case_of(exemptions.NOT_SECRET)
 def name_of_an_image_or_a_copy_in_a_config_map(bug: bool) -> Judged:
     pod = Key("", "pods", "n", "a"), {"spec": {"containers": [{"image": "hub.io/postgres:17"}]}}
     return logging_value("postgres", data(name="postgres") if bug else pod)

@@ -1,14 +1,15 @@
 """Tells the values of Secrets that anyone may know from those that must stay out of a log. Pure."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from kube_actors.operators.record.events import State
 from kube_actors.operators.record.fields import name_ends_with
 
 _IDENTIFYING = ("name", "namespace", "image")
-_NAMING_KEY = r"user|name|namespace|host|database|db|type"
+_PLAIN_KEY = r"(user|host)(name)?|namespace"
+_NAMING_KEY = rf"{_PLAIN_KEY}|name|database|db|type"
 _WORDS = re.compile(r"[A-Za-z][a-z]*\d{0,2}([_.@-]([A-Za-z][a-z]*)?\d{0,2})*(:\d+)?")
 _PUBLIC_KEY = re.compile(
     r"(-----BEGIN (CERTIFICATE|(RSA )?PUBLIC KEY)-----[\w+/=\s]+-----END \2-----\s*)+"
@@ -45,9 +46,14 @@ def public_values(values: list[str], objects: State) -> set[str]:
     return set(filter(is_public, values))
 
 
-def is_plain_name(key: str, value: str) -> bool:
-    """Check for a value of mere words, under a key that calls it a user, a host or a database."""
-    return name_ends_with(key, _NAMING_KEY) and bool(_WORDS.fullmatch(value))
+def is_plain_name(key: str, value: str, keys: Collection[str] = ()) -> bool:
+    """Check for a value of mere words, under a key that calls it a user, a host or a database.
+
+    A key such as ``db`` may also stand for a password, unless another of its Secret's ``keys`` can.
+    """
+    has_credential = any(not name_ends_with(each, _NAMING_KEY) for each in keys)
+    is_named = name_ends_with(key, _NAMING_KEY if has_credential else _PLAIN_KEY)
+    return is_named and bool(_WORDS.fullmatch(value))
 
 
 def _identifiers(value: Any) -> Iterator[str]:

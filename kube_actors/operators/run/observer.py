@@ -201,7 +201,9 @@ class Observer:
         """Return those of the ``secrets`` that the run's objects show to be no credentials."""
         objects = {**self._record.objects, **self.state} if self.secrets else {}
         public = public_values([*self.secrets], objects)
-        public |= {text for text, each in self.secrets.items() if is_plain_name(each.name, text)}
+        for text, (name, key) in self.secrets.items():
+            if is_plain_name(name, text, objects.get(key, {}).get("data") or ()):
+                public.add(text)
         public |= {b64encode(text.encode()).decode() for text in public}
         return {text: value for text, value in self.secrets.items() if text in public}
 
