@@ -62,6 +62,7 @@ ALLOWED = {
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
+    "kube_actors/host/time_skipping/counter_code.py": {"time.sleep"},
     "kube_actors/host/time_skipping/file_times.py": {"time.sleep", "time.time_ns"},
     "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
@@ -170,6 +171,8 @@ OWN_FILES = (
 )
 """The writer, and the packages that write only to the kernel and to directories of their own."""
 RAW_WRITERS = {
+    "chaos/run/clients/driver.py": {"open"},  # its pipes
+    "chaos/run/clients/file_client.py": {"write_text"},  # in its temporary directory
     # It deletes only its own entries, and renames a client's to free names.
     "operators/scenario_recorder/credentials.py": {
         "copy",

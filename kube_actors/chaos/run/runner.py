@@ -1,7 +1,6 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
 import logging
-import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -267,7 +266,8 @@ class ChaosRun(ClusterRun[Record]):
             client = await self.tasks.start(
                 open_file_client, check, self.cluster, plan.namespace, objects, self._logs
             )
-            subject, tag = self._survey.written_to(app), secrets.token_hex(3)
+            subject = self._survey.written_to(app)
+            tag = app.workloads[min(app.workloads)].object["metadata"]["uid"][:6]
         else:
             target, client = check.write.target, HttpClient(check, self._load)
             for probe in dict.fromkeys((target, check.read.target)):

@@ -79,8 +79,7 @@ def search(
     Raises:
         InvalidTest: The test cannot be run.
     """
-    points = _parse_points(inject)
-    seeds = list(islice(seeds, budget))
+    points, seeds = _parse_points(inject), list(islice(seeds, budget))
     accepted_ids = read_accepted(accepted)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
     baseline = Baseline(
@@ -90,8 +89,7 @@ def search(
     if baseline.usable:
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
-        runs = _Runs(baseline, findings_max, progress, accepted_ids)
-        timed_out = False
+        runs, timed_out = _Runs(baseline, findings_max, progress, accepted_ids), False
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - verdict.covered}:
