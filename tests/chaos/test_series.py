@@ -95,4 +95,4 @@ def test_a_safe_store_takes_every_fault_on_one_start(tmp_path):
 def test_a_client_that_never_works_is_a_set_up_error_with_its_traceback(tmp_path):
     code, output = chaos_run(tmp_path, "safe", "--recover 30s", CLIENT.replace("80", "81"))
     assert code == 2, output
-    assert re.search(r'(?s)the client does not work.*client.py", line 5', output)
+    assert re.search(r'(?s)client.py", line 5.*the client does not work', output)
