@@ -15,7 +15,7 @@ class SetRead(NamedTuple):
 
 
 class ReadAudit(NamedTuple):
-    """What reads showed beyond the final state.
+    """The stale and the vanished values of a history's reads.
 
     Attributes:
         stale_s: For each final value that a read lacked after it was known: the longest such delay.

@@ -38,7 +38,7 @@ class _Woken(Exception):
 
 
 class _Progress:
-    """What has been done for one program of one process.
+    """The state of the changes to one program of one process.
 
     Attributes:
         size: How much code its libraries had when they were last changed.

@@ -24,7 +24,7 @@ class Mapping(NamedTuple):
 
 
 class Code(NamedTuple):
-    """What has been found in a mapping.
+    """The reads of the cycle counter in a mapping.
 
     Attributes:
         windows: The reads that have room for a jump.

@@ -55,7 +55,7 @@ class _Handling(NamedTuple):
 
 
 class _Handled:
-    """What a run's changes show of kopf's handlers: their results, and what they were called for.
+    """The results and the causes of kopf's handlers, as a run's changes show them.
 
     kopf stores a result along with its own record of the handling, or in its very next write.
 

@@ -35,7 +35,7 @@ _WORD = re.compile(r"[\w+/-]+")
 
 @frozen
 class Lists:
-    """What the fault-free runs have shown about the histories outside a status.
+    """The histories outside a status, as the fault-free runs had them.
 
     Attributes:
         uneven: Those whose entries vary in number, as when a timer adds them.

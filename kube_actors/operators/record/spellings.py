@@ -29,7 +29,7 @@ _SETTING = re.compile(
 _WORD_START = r"(?:(?<![\w-])|(?<=\\[nt])|(?<=\dm))"
 """An escaped line break or a color may come before a word."""
 _LAYOUT = re.compile(r"""(?:\\[nrt]|[\s\\'"])+""")
-"""What wrapping and indenting add, with the quotes and escapes that YAML needs for it."""
+"""The characters that wrapping and indenting add, with YAML's quotes and escapes."""
 _LINE_BREAK = re.compile(r"\n|\\n")
 
 
