@@ -112,7 +112,8 @@ def test_short_faults_that_lose_data_come_first_and_some_partitions_outlast_two_
     app, _, groups = group_of(3)
     experiments = sweep(REAL, app, (), POSSIBLE, 0, groups)
     titles = [each.title for each in experiments]
-    assert titles[:2] == ["power cut of all nodes", "partition of the primary of db from its peers"]
+    split = "partition of the primary of db from its peers"
+    assert titles[:3] == ["power cut of all nodes", split, f"{split} for 2 min"]
     entries = [each.schedule.entries[0] for each in experiments]
     assert sum(e.fault.name == "partition" and e.for_s > 120 for e in entries) == 2
     names = [entry.fault.name for entry in entries if (entry.for_s or 0) < 400]

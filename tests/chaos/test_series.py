@@ -29,7 +29,9 @@ class Handler(socketserver.StreamRequestHandler):
                 values.extend(line.split())
                 self.wfile.write(b" ".join(values) + b"\\n")
                 continue
-            got = [ask(peer, line.strip()) for peer in ("db-0", "db-2")]
+            got = [ask(peer, b"" if values else line.strip()) for peer in ("db-0", "db-2")]
+            if not any(got) and sys.argv[1] == "stuck":
+                values.append("no longer replicates")
             print("replicated to", socket.gethostbyname("db-0.peers"), flush=True)
             if not all(got) and sys.argv[1] == "safe":
                 return
@@ -79,10 +81,19 @@ def test_a_split_brain_is_found_printed_at_once_and_confirmed_alone(tmp_path):
     assert re.search(order, output), output
     assert output.count("recurred in 1 of 1") == 1
     assert re.search(r"verdict: \d+ acknowledged writes were lost", output)
-    assert starts(tmp_path) == 1 + output.count(": FAILED")
+    assert starts(tmp_path) == 1
     page = (tmp_path / "out" / "report.html").read_text("utf-8")
     assert "replicated to &lt;db-0&gt;" in page
     assert "db-1, the primary at first" in page
+
+
+def test_a_store_that_goes_on_losing_writes_is_started_anew(tmp_path):
+    code, output = chaos_run(
+        tmp_path, "stuck", "--fault partition --sweep-only --report out --repeats 0"
+    )
+    assert code == 1, output
+    assert starts(tmp_path) == 1 + output.count(": FAILED") > 1, output
+    assert ": recovered" in output
 
 
 def test_a_safe_store_takes_every_fault_on_one_start(tmp_path):

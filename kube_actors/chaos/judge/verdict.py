@@ -16,6 +16,7 @@ from kube_actors.chaos.judge.findings import (
     RunVerdict,
     StaleReads,
     WrongHistory,
+    WrongWrites,
 )
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
@@ -75,9 +76,16 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
-    """Check whether a run left its application in a state that could spoil another run."""
+    """Check whether a run left its application in a state that could spoil another run.
+
+    Wrong writes alone do not, unless the replicas disagree about them.
+    """
     passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
-    has_lasting = any(not isinstance(finding.detail, passing) for finding in verdict.findings)
+    details = [finding.detail for finding in verdict.findings]
+    has_lasting = any(
+        each.right if isinstance(each, WrongWrites) else not isinstance(each, passing)
+        for each in details
+    )
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 

@@ -37,7 +37,8 @@ def urgency(entry: Entry) -> tuple[int, int]:
     is_split = len(sides) > 1
     if for_s <= _MEDIUM_S:
         return (1, 0) if is_split and not getattr(entry.fault, "one_way", False) else (3, 0)
-    return 4, not is_split
+    # Some systems give up on their primary only after a minute or more.
+    return (1, 1) if is_split and sides[0].startswith("member 1 of ") else (4, not is_split)
 
 
 def placement_of(app: Application) -> Counter[tuple[str, str]]:

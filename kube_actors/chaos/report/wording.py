@@ -246,7 +246,7 @@ def _wrong_writes(found: WrongWrites) -> str:
         wrong, right = (", ".join(map(_pod_name, side)) for side in (found.wrong, found.right))
         return f"{text}. The replicas differ: the last read was wrong on {wrong}, right on {right}"
     if len(audit.lost) == audit.acknowledged:
-        return f"{text}. If that is not so, check that the read's response has the values"
+        return f"{text}. If that is not so, check that a read has the values, and removes none"
     if len(audit.duplicated) == audit.acknowledged:
         return f"{text}. If the read's response has each value several times, set read.occurrences"
     return text

@@ -14,6 +14,7 @@ from kube_actors.chaos.record import Record
 from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.run.timelines import Timelines
+from kube_actors.checkers import WriteAudit
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Entry, Schedule
 
@@ -98,6 +99,11 @@ class SeriesRun(ChaosRun):
         self._timelines = Timelines()
         self._load.reset()
         return True
+
+    async def resume_writes(self, audit: WriteAudit | None) -> bool:
+        """Within ``hand_over``, check that an application whose writes went wrong works again."""
+        wrong = (*audit.lost, *audit.duplicated) if audit else ()
+        return await self._writer.resume(wrong) if wrong and self._writer else True
 
     def _forget(self, record: Record) -> None:
         """End a run's tasks, and keep only what is true of the next run too."""

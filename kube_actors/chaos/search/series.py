@@ -5,7 +5,7 @@ from collections import Counter
 import anyio
 
 from kube_actors.campaign import Channel
-from kube_actors.chaos.judge import is_damaged, judge_run, reads_left_s
+from kube_actors.chaos.judge import RunVerdict, is_damaged, judge_run, reads_left_s
 from kube_actors.chaos.plan import (
     Application,
     Experiment,
@@ -35,14 +35,15 @@ class _Series:
         while self._experiment is not None:
             self._is_answered, self._placement = False, None
             try:
-                record = SeriesRun(
+                self._run = SeriesRun(
                     self._plan,
                     self._seed,
                     reads_left_s,
                     self._experiment,
                     self._hand_over,
                     self._await_end,
-                ).execute()
+                )
+                record = self._run.execute()
                 if self._experiment is not None and not self._is_answered:
                     self._answer(record)
                     self._experiment = self._channel.receive()
@@ -50,12 +51,12 @@ class _Series:
                 self._channel.fail(error)
                 return
 
-    def _answer(self, record: Record) -> bool:
-        """Send the result of a run, and return whether its application is fit for another."""
+    def _answer(self, record: Record) -> RunVerdict:
+        """Judge a run, and send its result."""
         verdict = judge_run(self._plan, record)
         self._channel.send(result_of(self._plan, record, verdict))
         self._is_answered = True
-        return not is_damaged(record, verdict)
+        return verdict
 
     async def _await_end(self) -> None:
         """During a run, only the order to end can arrive."""
@@ -64,14 +65,17 @@ class _Series:
 
     async def _hand_over(self, record: Record) -> Experiment | None:
         with real_time_only(), anyio.CancelScope(shield=True):
-            is_fit = self._answer(record)
+            verdict = self._answer(record)
             await anyio.wait_readable(self._channel.fileno())
             experiment = self._experiment = self._channel.receive()
         if self._placement is None:
             self._placement = placement_of(record.application)
         has_moved = placement_of(Application.of(record.objects)) != self._placement
-        if not (experiment and is_fit) or (
-            has_moved and needs_first_placement(experiment.schedule)
+        if (
+            experiment is None
+            or is_damaged(record, verdict)
+            or (has_moved and needs_first_placement(experiment.schedule))
+            or not await self._run.resume_writes(verdict.writes)
         ):
             return None
         self._is_answered = False

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final, Protocol, TypeVar, cast
 
 import anyio
@@ -216,6 +216,28 @@ class Writer:
         self._writes = dict(kept if self._client.reads_all else kept[-_EARLIER_WRITES:])
         self._earlier, self._during, self._shared = len(self._writes), [], {}
 
+    async def resume(self, wrong: Collection[Write]) -> bool:
+        """After ``carry_over``, forget writes that were reported, and check that new ones arrive.
+
+        Otherwise the next fault would be blamed for what this one left behind.
+        """
+        for write in wrong:
+            self._writes.pop(write.value, None)
+        self._earlier, deadline_s = len(self._writes), anyio.current_time() + _LAG_S
+        if await _retried(self._write, deadline_s):
+            return False
+        value, needed = (
+            next(reversed(self._writes)),
+            sum(r.counts is not None for r in self._before),
+        )
+
+        async def missing() -> bool:
+            reads = await self._read_replicas([value])
+            has = [value in dict(read.counts) for read in reads if read.counts is not None]
+            return len(has) < needed or not all(has)
+
+        return not await _retried(missing, deadline_s)
+
     async def _read_replicas(self, values: Sequence[str]) -> tuple[Read, ...]:
         replicas = self._client.replicas()
         return tuple([await self._read(replica, values, anew=True) for replica in replicas])
@@ -233,11 +255,10 @@ class Writer:
         return cast(T, self._shared.setdefault(value, value))
 
 
-async def _retried(
-    step: Callable[[], Awaitable[Rejection | None]], deadline_s: float
-) -> Rejection | None:
-    while rejection := await step():
+async def _retried(step: Callable[[], Awaitable[T]], deadline_s: float) -> T:
+    """Repeat a step once a second while it returns a problem, and return the last one."""
+    while problem := await step():
         if anyio.current_time() >= deadline_s:
             break
         await anyio.sleep(1)
-    return rejection
+    return problem
