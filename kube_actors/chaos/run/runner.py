@@ -89,6 +89,7 @@ from kube_actors.host import is_skipping, real_time_only, skipped_time, skipping
 _TAIL_S: Final = 1.0
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
+_CRASHES: Final = ("kill", "container-exit", "oom-kill")
 
 
 async def _apply(plan: Plan, client: Client) -> None:
@@ -314,6 +315,9 @@ class ChaosRun(ClusterRun[Record]):
         self._start_for_run(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
         if self._writer:
             self._start_for_run(self._writer.watch)
+        if self._writer and plan.real_time:
+            crashes_s = [each.at_s for each in schedule.entries if each.fault.name in _CRASHES]
+            self._start_for_run(partial(self._writer.write_until, crashes_s))
         if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
             self._start_for_run(partial(self._timelines.watch_drains, self))
         endless = any(

@@ -24,6 +24,7 @@ _READING_SHARE: Final = 0.05
 _LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
+_LAST_WRITES_S, _LAST_PAUSE_S = 0.15, 0.01
 _RECENT_WRITES: Final = 3
 _EARLIER_WRITES: Final = 30
 """How many writes of earlier runs are checked again, if each costs a request."""
@@ -137,6 +138,16 @@ class Writer:
         for _ in range(_BURST_WRITES):
             if await self._write():
                 return
+
+    async def write_until(self, times_s: Sequence[float]) -> None:
+        """Write fast just before each of these times, so that a store has something not yet synced.
+
+        The steady load would seldom write within the 100 ms for which some stores delay that.
+        """
+        for at_s in sorted(times_s):
+            await anyio.sleep(max(at_s - _LAST_WRITES_S - self._now_s(), 0))
+            while self._now_s() < at_s and not await self._write():
+                await anyio.sleep(_LAST_PAUSE_S)
 
     def restart_clock(self) -> None:
         """Note that the run's clock starts again now."""
