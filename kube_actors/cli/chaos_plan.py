@@ -9,9 +9,11 @@ import click
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share, is_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
+from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
     from kube_actors.chaos import Limits, Plan, Result
+    from kube_actors.cli.pod_programs import Choice
 
 _RATE_MAX = 1000
 _MANY: dict[str, Any] = {"multiple": True}
@@ -24,6 +26,10 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--values": ("A values file for the chart.", _MANY | _FILE),
     "--set": ("A value for the chart.", _MANY | {"metavar": "KEY=VALUE"}),
     "--config": ("A cluster file, with zones, runtimes and images.", _FILE),
+    "--runtime": (
+        "oci runs the real images, from Docker, Podman or their registries, on skipped time.",
+        {"type": click.Choice(["oci", "runc", "crun"])},
+    ),
     "--images": ("An image catalogue: the programs that the pods run.", _FILE),
     "--masters": ("1, 3 or 5.", {"default": 3}),
     "--nodes": ("The number of nodes.", {"default": 3, "type": NODES}),
@@ -107,6 +113,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         raise ValueError(
             f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second, got {options['rate']}"
         )
+    map_user_ids(_runtimes(options, _read_cluster_file(options["config"])))
     files, namespace = options["schedule"], options["namespace"]
     warnings: list[str] = []
     schedule = chaos.read_faults(
@@ -151,33 +158,62 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     from kube_actors.client import objects_of
 
     in_file = _read_cluster_file(options["config"])
-    runtimes = {in_file.get("runtime"), *(g.runtime for g in in_file.get("node_groups", ()))} - {
-        None
-    }
+    runtimes = _runtimes(options, in_file)
     images = in_file.get("images", {}) | plan.cluster["images"]
     usages = pod_programs.survey(objects_of(plan.manifests), images)
     real = sorted(runtimes - {"simulated"})
+    runtime = options["runtime"]
     may_choose = bool(options["images"] or plan.client) and "simulated" not in runtimes
     network = options["pod_network"] or in_file.get("pod_network")
     if in_file.get("isolation") == "none" or runtimes & {"cri", "simulated"}:
         network = network or "loopback"
-    elif plan.client and options["real_time"]:
+    elif (plan.client or runtime) and options["real_time"]:
         network = network or "namespaces"
-    needs = [need, *(f"the cluster file has the runtime {name}" for name in real)]
+    needs = [need, runtime and f"--runtime {runtime} runs real containers"]
+    needs += (f"the cluster file has the runtime {name}" for name in real)
     needs += ["--client runs as a real process"] * bool(plan.client)
     choice = pod_programs.choose_time(
         usages,
         pod_programs.THIS_MACHINE,
         real_time=options["real_time"],
         skip_idle=options["skip_idle"],
-        may_choose=may_choose,
+        may_choose=may_choose or bool(runtime),
         pod_network=network,
         need=next(filter(None, needs), ""),
     )
-    if choice.time == "virtual" and plan.client:
+    _check_choice(choice, options, real, has_client=bool(plan.client))
+    options["chosen_flags"] = choice.flags
+    paths = {"manifests": options["filename"], "catalogue": options["images"]}
+    if options["no_jumps"] and choice.time == "skipped":
+        choice = evolve(choice, notes=(*choice.notes, "--no-jumps: all waiting is in real time"))
+    lines = pod_programs.explain_choice(
+        usages, choice, runtimes, **paths, is_fetching=bool(runtime)
+    )
+    echo(*lines, err=True)
+    unused = [] if need else pod_programs.unused_entries(usages, images)
+    echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
+    cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
+    if runtime:
+        cluster["local_images"] = pod_programs.fetch_images(objects_of(plan.manifests), images)
+    if protocol := protocol_of(options):
+        cluster["protocol"] = protocol
+    plan = evolve(plan, cluster=cluster | {"images": images})
+    return pod_programs.apply_choice(plan, usages, choice, runtimes)
+
+
+def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:
+    groups = (group.runtime for group in in_file.get("node_groups", ()))
+    return set(filter(None, (options["runtime"] or in_file.get("runtime"), *groups)))
+
+
+def _check_choice(
+    choice: "Choice", options: dict[str, Any], real: Sequence[str], *, has_client: bool
+) -> None:
+    """Raise ValueError for an option that needs another time. ``real`` has the real runtimes."""
+    if choice.time == "virtual" and has_client:
         raise ValueError("; ".join(("--client needs real pods, on skipped time", *choice.notes)))
     if choice.time == "virtual" and real:
-        path = options["config"]
+        path = "--runtime" if options["runtime"] else options["config"]
         raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
     if choice.time == "virtual" and options["pod_network"] == "namespaces":
         raise ValueError(
@@ -185,18 +221,6 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
         )
     if options["no_jumps"] and "--skip-idle" not in choice.flags:
         raise ValueError("--no-jumps checks a result of skipped time: add --skip-idle")
-    options["chosen_flags"] = choice.flags
-    paths = {"manifests": options["filename"], "catalogue": options["images"]}
-    if options["no_jumps"] and choice.time == "skipped":
-        choice = evolve(choice, notes=(*choice.notes, "--no-jumps: all waiting is in real time"))
-    echo(*pod_programs.explain_choice(usages, choice, runtimes, **paths), err=True)
-    unused = [] if need else pod_programs.unused_entries(usages, images)
-    echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
-    cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
-    if protocol := protocol_of(options):
-        cluster["protocol"] = protocol
-    plan = evolve(plan, cluster=cluster | {"images": images})
-    return pod_programs.apply_choice(plan, usages, choice, runtimes)
 
 
 def require_simulated(result: "Result", options: dict[str, Any]) -> None:
@@ -243,7 +267,8 @@ def _read_cluster(options: dict[str, Any], pod_network: str, *, is_virtual: bool
 
     given = {name: options[name] for name in filter(is_given, ("masters", "nodes"))}
     given |= {"pod_network": pod_network} | ({"runtime": "simulated"} if is_virtual else {})
-    return cluster_arguments(options["config"], given) if options["config"] else {}
+    runtime = {"runtime": options["runtime"]} if options["runtime"] else {}
+    return cluster_arguments(options["config"], given | runtime) if options["config"] else runtime
 
 
 def _read_limits(options: dict[str, Any]) -> "Limits":

@@ -20,6 +20,7 @@ from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import is_given, parse_assignments
 from kube_actors.cli.protocol import protocol_of
+from kube_actors.cli.user_ids import map_user_ids
 from kube_actors.client import read_manifest
 from kube_actors.cluster import (
     NODES_MAX,
@@ -53,6 +54,9 @@ class ClusterOptions:
         self._given = in_file | typed
         self._values = flags | {"runtime": machine_runtime()} | self._given
         self._manifests: list[list[Any]] = []
+        groups = self._values.get("node_groups") or ()
+        data_dir = self["data_dir"] and expand_home(self["data_dir"]).absolute()
+        map_user_ids([self["runtime"], *(group.runtime for group in groups)], data_dir)
 
     def __getitem__(self, name: str) -> Any:
         return self._values[name]
@@ -98,6 +102,7 @@ class ClusterOptions:
             timings=Timings.quick() if options["quick"] else Timings(),
             raft=parse_assignments("--raft", options["raft"]) or None,
             protocol=protocol_of(options),
+            local_images=options["local_images"],
         )
 
     def _adopt_stored_size(self) -> None:

@@ -15,6 +15,7 @@ from kube_actors.cli import flags
 from kube_actors.cli.chaos import chaos
 from kube_actors.cli.chaos_run import chaos_run
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+from kube_actors.cli.doctor import doctor
 from kube_actors.cli.examples import examples
 from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
@@ -83,7 +84,7 @@ class Commands(SectionedGroup):
 @click.group(
     cls=Commands,
     sections={
-        "Get started": ("demo", "examples"),
+        "Get started": ("demo", "examples", "doctor"),
         "Start a cluster": ("up", "run"),
         "Find bugs": ("chaos", "test", "lab", "sim"),
         "Inspect and administer a cluster": ("status", "top", "trace", "store", "images"),
@@ -129,5 +130,5 @@ store.add_command(serve)
 chaos.add_command(chaos_run)
 _RUNNING = (up, run, master, node, pki, images, store, top, trace)
 _TESTING = (chaos, lab, sim, test)
-for _command in (*_RUNNING, *_TESTING, completion, examples, schema):
+for _command in (*_RUNNING, *_TESTING, completion, doctor, examples, schema):
     main.add_command(_command)

@@ -197,6 +197,12 @@ def runtime(command: Any) -> Any:
             f"--{name}", type=kind, default=default, show_default=True, help=meaning
         )
         command = option(command)
+    command = click.option(
+        "--local-images/--no-local-images",
+        default=None,
+        help="With --runtime oci, take images from your Docker or Podman, and pull with your "
+        "login [default: unless other machines can reach the cluster].",
+    )(command)
     return click.option(
         "--images",
         type=InputPath(),

@@ -1,5 +1,6 @@
 """``kube-actors images``: manage the local image store of the ``oci`` runtime."""
 
+import sys
 from pathlib import Path
 
 import click
@@ -10,18 +11,24 @@ from kube_actors.cli.output import echo
 
 @click.group()
 def images() -> None:
-    """Manage images for `up --runtime oci`, kept in $KUBE_ACTORS_IMAGES or the user's cache."""
+    """Manage images for --runtime oci, kept in $KUBE_ACTORS_IMAGES or the user's cache."""
 
 
 @images.command("load")
-@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@click.argument("path", default="-", type=click.Path(exists=True, allow_dash=True, path_type=Path))
 @click.option("--name", default="", help="Store the image under this name instead of its own.")
 def load_images(path: Path, name: str) -> None:
-    """Load images from PATH: an OCI layout, a tar of one, or a `docker save` archive."""
+    """Load images from PATH: an OCI layout, a tar of one, or a `docker save` archive.
+
+    Without PATH, or with -, the archive is read from standard input.
+    """
     from kube_actors.node.images import BadImage, ImageStore, load
 
-    with as_failure(BadImage, prefix=f"{path}: "):
-        for each in load(ImageStore(), path, name):
+    is_piped = str(path) == "-"
+    if is_piped and sys.stdin.isatty():
+        raise click.UsageError("give a PATH, or an archive on standard input")
+    with as_failure(BadImage, prefix=f"{'standard input' if is_piped else path}: "):
+        for each in load(ImageStore(), sys.stdin.buffer if is_piped else path, name):
             echo(f"loaded {each}")
 
 

@@ -9,6 +9,7 @@ from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import wait_for_signal
+from kube_actors.cli.user_ids import map_user_ids
 from kube_actors.cluster import InvalidConfig, Timings
 from kube_actors.cluster.processes import NodeOptions, NodeProcess, PkiDirectory, parse_join
 
@@ -16,6 +17,7 @@ from kube_actors.cluster.processes import NodeOptions, NodeProcess, PkiDirectory
 def run_node_process(*, backend: str, **given: Any) -> None:
     """Run one node until SIGINT or SIGTERM; its pods end with it."""
     begin_log(given)
+    map_user_ids([given["runtime"]], given["data_dir"] and given["data_dir"].absolute())
     with as_usage_error(InvalidConfig):
         options = NodeOptions(
             name=given["name"],
@@ -24,6 +26,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             data_dir=given["data_dir"],
             **{name: given[name] for name in NODE_OPTIONS},
             images=read_images(given["images"]),
+            local_images=bool(given["local_images"]),
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         node = NodeProcess(options)

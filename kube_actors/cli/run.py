@@ -30,12 +30,15 @@ from kube_actors.cluster.kind_replacement import (
 )
 from kube_actors.host import (
     FORWARDED,
+    Child,
+    as_real_user,
     exit_code,
     init_command,
     is_skipping,
     runs_processes,
     skipped_time,
     skipping_status,
+    start_outside,
 )
 from kube_actors.network import ClusterNetwork
 
@@ -138,22 +141,25 @@ class _Run:
 
     def _start_below_init(
         self, environment: dict[str, str], network: ClusterNetwork | None, stack: ExitStack
-    ) -> "subprocess.Popen[bytes]":
+    ) -> Child:
         signals, writer = os.pipe()
         holder = network.open_channel().detach() if network else None
         own = [signals] if holder is None else [signals, holder]
         argv = init_command(self._command, signals, holder, network.routes if network else {})
         inherited = [*own, *_inheritable_descriptors()]
-        process = stack.enter_context(subprocess.Popen(argv, env=environment, pass_fds=inherited))
+        process: Child
+        if is_skipping():  # The tracer cannot follow it out of a user namespace.
+            process = subprocess.Popen(as_real_user(argv), env=environment, pass_fds=inherited)
+        else:
+            process = start_outside(argv, environment, pass_fds=inherited)
+        stack.enter_context(process)
         stack.callback(os.close, writer)  # Kills a command that still runs.
         for descriptor in own:
             os.close(descriptor)
         self._forward = lambda number: os.write(writer, bytes([number]))
         return process
 
-    def _start_directly(
-        self, environment: dict[str, str], stack: ExitStack
-    ) -> "subprocess.Popen[bytes]":
+    def _start_directly(self, environment: dict[str, str], stack: ExitStack) -> Child:
         argv = [shutil.which(self._command[0]) or self._command[0], *self._command[1:]]
         process = stack.enter_context(subprocess.Popen(argv, env=environment))
         stack.callback(process.kill)

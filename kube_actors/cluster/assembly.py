@@ -444,6 +444,7 @@ class Assembly(Lifecycle):
             lazy_leases=self._lazy_leases,
             check_references=self.config.check_references,
             awaits_attachments=self._attaches,
+            image_policy=self.config.image_policy,
         )
         if self._by_image and not node.real:
             node = attrs.evolve(node, programs=self._programs_wiring())

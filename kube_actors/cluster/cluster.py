@@ -62,7 +62,7 @@ from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resol
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.controllers import CustomController
 from kube_actors.dns import Resolve
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
 from kube_actors.store import Disk, MajorityClient, backup, disks_from_snapshot
@@ -121,6 +121,8 @@ class Cluster(Assembly, PodStreaming, Checks):
         allow_host_ports: TCP ports of 127.0.0.1 that real pods reach at host.kube-actors.internal.
         protocol: The consensus protocol under the store: a lab ``Node`` subclass, a built-in name,
             ``file.py:Class`` or the result of ``load_protocol``. See ``store_violations``.
+        local_images: Real images come from this machine's Docker or Podman, and are pulled with
+            your Docker login; by default unless ``listen`` lets other machines reach the cluster.
 
     Raises:
         InvalidConfig: An argument is invalid.
@@ -166,6 +168,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         check_references: bool = False,
         allow_host_ports: Sequence[int] = (),
         protocol: "type[Node] | Protocol | str | None" = None,
+        local_images: bool | ImagePolicy | None = None,
     ) -> None:
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
@@ -193,6 +196,7 @@ class Cluster(Assembly, PodStreaming, Checks):
             check_references=check_references,
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
+            local_images=local_images,
         )
         _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))

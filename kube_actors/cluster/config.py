@@ -2,7 +2,9 @@
 
 import os
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from importlib.util import find_spec
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, Literal, get_args
 
@@ -24,7 +26,7 @@ from kube_actors.controllers import (
 )
 from kube_actors.host import has_posix_processes, runs_processes
 from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
-from kube_actors.node.images import Image, PythonImage, resolve_user
+from kube_actors.node.images import IMAGE_RUNTIMES, Image, ImagePolicy, PythonImage, resolve_user
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
@@ -379,12 +381,14 @@ class NodeSpec:
                 "eviction thresholds need a real runtime: a simulated node has no disk and no "
                 "processes"
             )
-        has_images = self.runtime in ("oci", "runc", "crun")
+        has_images = self.runtime in IMAGE_RUNTIMES
         if has_images and self.isolation == "none":
             raise InvalidConfig(f"{self.runtime} runs images in namespaces: leave isolation auto")
         if has_images and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")
-            raise InvalidConfig(f"the runtime {self.runtime} needs {wanted}: install it")
+            raise InvalidConfig(
+                f"the runtime {self.runtime} needs {wanted}: see `kube-actors doctor`"
+            )
         if self.runtime == "cri" and find_spec("h2") is None:
             raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
         if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
@@ -452,6 +456,21 @@ class ClusterConfig:
             "a list of ports from 1 to 65535", lambda n: type(n) is int and 0 < n < 65536
         ),
     )
+    local_images: bool | ImagePolicy | None = attrs.field(
+        default=None, validator=_is("True or False", bool, ImagePolicy, type(None))
+    )
+
+    @property
+    def image_policy(self) -> ImagePolicy:
+        """How nodes get real images. Whoever can create a pod could read a local one."""
+        if isinstance(self.local_images, ImagePolicy):
+            return self.local_images
+        if self.local_images is not None:
+            return ImagePolicy(self.local_images)
+        host = (self.listen or "localhost:0").rpartition(":")[0].strip("[]")
+        with suppress(ValueError):
+            return ImagePolicy(ip_address(host).is_loopback)
+        return ImagePolicy(host == "localhost")
 
     def runs_controller(self, name: str) -> bool:
         """Check whether ``controllers`` leaves the built-in controller with this name on."""

@@ -8,12 +8,13 @@ settings that the stored state depends on and that a later run must not change.
 import os
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from importlib.util import find_spec
 from pathlib import Path
 
+from kube_actors.cluster.directory_owners import lent_to_pods
 from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
-from kube_actors.host import lock_file, unlock_file
+from kube_actors.host import has_subordinate_ids, lock_file, unlock_file
 from kube_actors.serialization import (
     make_private_directory,
     output_directory,
@@ -67,7 +68,8 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
     try:
         if read_stored_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
             store_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
-        yield data_dir
+        with lent_to_pods(data_dir / "nodes") if has_subordinate_ids() else nullcontext():
+            yield data_dir
     finally:
         unlock_file(lock)
 

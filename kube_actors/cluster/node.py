@@ -20,7 +20,7 @@ from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.node.runtimes import ContainerRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
 
@@ -57,6 +57,7 @@ class NodePlan:
     check_references: bool = False
     awaits_attachments: bool = True
     hosts: Mapping[str, str] = attrs.field(factory=dict)
+    image_policy: ImagePolicy | None = None
 
     @property
     def name(self) -> str:
@@ -172,7 +173,12 @@ async def _open_runtime(
     if plan.network is not None:
         await plan.network.silence(False)
     return ProcessRuntime(
-        root, images=images, isolation=spec.isolation, handler=spec.runtime, network=plan.network
+        root,
+        images=images,
+        isolation=spec.isolation,
+        handler=spec.runtime,
+        network=plan.network,
+        policy=plan.image_policy,
     )
 
 

@@ -5,7 +5,7 @@ are registered here are closed in a forked child. ``time_skipping`` lets process
 time. This package imports no other of the project.
 
 It covers syncs, locks, limits and children's exit codes, and has the init process of ``run`` with
-the redirection of its connections.
+the redirection of its connections. ``features`` finds out what the machine allows.
 """
 
 from typing import TYPE_CHECKING
@@ -49,6 +49,7 @@ if TYPE_CHECKING:
         with_default_signals,
     )
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
+    from kube_actors.host.outside import Child, start_outside
     from kube_actors.host.redirect import redirect_this_thread
     from kube_actors.host.time_skipping import (
         ShiftedClocks,
@@ -63,6 +64,13 @@ if TYPE_CHECKING:
         skipping_obstacle,
         skipping_status,
     )
+    from kube_actors.host.user_ids import (
+        has_other_ids,
+        has_subordinate_ids,
+        is_real_root,
+        mapped_ranges,
+    )
+    from kube_actors.host.user_namespace import as_real_user, enter_user_namespace
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -112,4 +120,12 @@ __all__ = [
     "ShiftedClocks",
     "can_shift_now",
     "shifting_obstacle",
+    "Child",
+    "as_real_user",
+    "enter_user_namespace",
+    "has_other_ids",
+    "has_subordinate_ids",
+    "is_real_root",
+    "mapped_ranges",
+    "start_outside",
 ]

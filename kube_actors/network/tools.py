@@ -1,21 +1,11 @@
 """Find and run the networking tools (``ip``, ``nft``, ``tc``, ``nsenter``, ``conntrack``)."""
 
-import os
-import shutil
 from collections.abc import Iterable, Sequence
 from functools import partial
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.host import run_child
-
-_PACKAGES = {
-    "nsenter": "util-linux",
-    "ip": "iproute2",
-    "tc": "iproute2",
-    "nft": "nftables",
-    "conntrack": "conntrack",
-    "tee": "coreutils",
-}
+from kube_actors.host.features import NETWORK_TOOLS, find_program, missing_packages
 
 
 class NoNetwork(OSError):
@@ -24,11 +14,9 @@ class NoNetwork(OSError):
 
 def find_tools(*names: str) -> dict[str, str]:
     """Return the paths of the named tools, or of all of them. Raises NoNetwork."""
-    path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
-    tools = {name: shutil.which(name, path=path) or "" for name in names or _PACKAGES}
-    if missing := [_PACKAGES[name] for name, found in tools.items() if not found]:
-        raise NoNetwork(f"pod networking needs the packages {', '.join(dict.fromkeys(missing))}")
-    return tools
+    if missing := missing_packages(names or NETWORK_TOOLS):
+        raise NoNetwork(f"pod networking needs the packages {', '.join(missing)}")
+    return {name: find_program(name) or "" for name in names or NETWORK_TOOLS}
 
 
 async def run_tool(name: str, argv: Sequence[str], lines: Iterable[str]) -> str:

@@ -129,8 +129,9 @@ class Unstartable:
     """A container that the simulation does not support, or that the machine cannot run."""
 
     container: str
-    cause: Literal["unsupported", "not created", "not installed"]
+    cause: Literal["unsupported", "not created", "not installed", "one user"]
     message: str
+    lack: str = ""
 
 
 @frozen

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kube_actors.api import Object
+from kube_actors.api import Object, container_statuses
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
@@ -126,7 +126,14 @@ def _unstartable(record: Record) -> Unstartable | None:
                     return Unstartable(name, "not installed", " | ".join(ended.lines))
                 if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
                     return Unstartable(name, "not installed", line)
+                if record.one_user and _is_image(pod, name):
+                    return Unstartable(name, "one user", " | ".join(ended.lines), record.one_user)
     return None
+
+
+def _is_image(pod: Object, name: str) -> bool:
+    container = container_statuses(pod).get(name.partition("/")[2], {})
+    return str(container.get("containerID")).startswith("oci:")
 
 
 def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str]]:

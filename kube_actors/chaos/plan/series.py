@@ -27,7 +27,7 @@ def urgency(entry: Entry) -> tuple[int, int]:
     Those that move pods come last, since a fault of a node needs a new start after them.
     """
     name, for_s = entry.fault.name, entry.for_s or 0
-    sides = getattr(entry.fault, "targets", ())
+    sides: tuple[str, ...] = getattr(entry.fault, "targets", ())
     if name not in _KEEPS_PODS or (name == "kill" and for_s > _SHORT_S):
         return 5, {"kill": 1, "drain": 2}.get(name, 3)
     if sides == ("node/*",):

@@ -68,6 +68,7 @@ class Record:
         scripted: The images of the first pods that did not run.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
         has_skipped: True if the clock could jump over idle time.
+        one_user: Why a container of a real image has only one user, if that is so.
     """
 
     seed: int
@@ -116,6 +117,7 @@ class Record:
     scripted: frozenset[str] = frozenset()
     real_pod_faults: frozenset[str] = frozenset()
     has_skipped: bool = False
+    one_user: str = ""
     notes: tuple[Note, ...] = ()
 
     @property

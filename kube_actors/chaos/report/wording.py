@@ -306,6 +306,9 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
             return f"{name} cannot run on virtual time: {message}; {advice}"
         case Unstartable(name, "not created", message):
             return f"this machine cannot start {name}: {message}"
+        case Unstartable(name, "one user", message, lack):
+            why = f"perhaps only because it has no subordinate IDs: {lack}"
+            return f"{name} exits, {why}. Its last lines: {message}"
     return f"this machine lacks something that {trouble.container} needs: {trouble.message}"
 
 

@@ -13,6 +13,9 @@ from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, name_of
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.host import has_other_ids
+from kube_actors.host.features import SUBORDINATE_IDS
+from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
 
 _WRITE_BACK_S: Final = 30.0
@@ -22,6 +25,13 @@ _WRITE_BACK_S: Final = 30.0
 def real_nodes(cluster: Cluster) -> list[NodeSpec]:
     """Return the nodes whose pods are processes or containers."""
     return [node for node in cluster.config.nodes if node.runtime != "simulated"]
+
+
+def one_user(cluster: Cluster) -> str:
+    """Return why the containers of real images cannot change their user, or ""."""
+    if has_other_ids() or all(node.runtime not in IMAGE_RUNTIMES for node in cluster.config.nodes):
+        return ""
+    return SUBORDINATE_IDS.obstacle() or "run this below `unshare --map-auto --map-root-user`"
 
 
 def pod_faults(cluster: Cluster) -> frozenset[str]:

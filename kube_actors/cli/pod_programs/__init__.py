@@ -6,7 +6,8 @@ with a catalogue entry for each image that does not. A suggested entry is a gues
 unless the user pastes it.
 """
 
-from kube_actors.cli.pod_programs.choice import choose_time, unsupported_program
+from kube_actors.cli.pod_programs.choice import Choice, choose_time, unsupported_program
+from kube_actors.cli.pod_programs.fetching import fetch_images
 from kube_actors.cli.pod_programs.machine import THIS_MACHINE
 from kube_actors.cli.pod_programs.planning import apply_choice, explain_choice
 from kube_actors.cli.pod_programs.suggestions import suggest_entry
@@ -14,9 +15,11 @@ from kube_actors.cli.pod_programs.usage import survey, unused_entries
 
 __all__ = [
     "THIS_MACHINE",
+    "Choice",
     "apply_choice",
     "choose_time",
     "explain_choice",
+    "fetch_images",
     "suggest_entry",
     "survey",
     "unsupported_program",

@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterator, Sequence
 from kube_actors.cli.pod_programs.choice import Choice
 from kube_actors.cli.pod_programs.usage import Usage
 
+_OFFER = "--runtime oci runs the image itself"
+
 
 def image_lines(
     usages: Sequence[Usage], choice: Choice, suggest: Callable[[Usage], str]
@@ -19,12 +21,14 @@ def _fate(usage: Usage, choice: Choice, suggest: Callable[[Usage], str]) -> str:
         return f"runs {usage.runs}, on skipped time"
     if usage.kind != "unknown":
         if choice.time != "virtual" or usage.kind == "python":
-            return f"runs {usage.runs}"
-        return f"scripted; --skip-idle runs {usage.runs}"
+            return f"runs {usage.runs}{f'; {_OFFER}' * (usage.kind in ('server', 'tool'))}"
+        if usage.kind == "program":
+            return f"scripted; --skip-idle runs {usage.runs}"
+        return f"scripted; {_OFFER}, and --skip-idle runs {usage.runs}"
     if choice.adapts_manifests:
         fate = "scripted"
     elif usage.has_commands:
         return "runs its containers' commands with this machine's programs"
     else:
         fate = "cannot start"
-    return f"{fate}; {usage.runs or f'to run it, add to --images: {suggest(usage)}'}"
+    return f"{fate}; {_OFFER}; {usage.runs or f'or add to --images: {suggest(usage)}'}"

@@ -46,9 +46,15 @@ def explain_choice(
     *,
     manifests: Sequence[Path],
     catalogue: Path | None,
+    is_fetching: bool = False,
 ) -> list[str]:
-    """Return the lines that say which time was chosen, and what runs for each image."""
-    if choice.time != "virtual" and (others := _others(runtimes)):
+    """Return the lines that say which time was chosen, and what runs for each image.
+
+    If it ``is_fetching``, real images get their line from that.
+    """
+    if is_fetching:
+        usages = [usage for usage in usages if usage.kind in ("python", "program")]
+    elif choice.time != "virtual" and (others := _others(runtimes)):
         return [*choice.notes, *(f"image {u.image}: left to the runtime {others}" for u in usages)]
     suggest = Suggester(manifests, catalogue.parent if catalogue else Path(), usages)
     return [*choice.notes, *image_lines(usages, choice, suggest)]

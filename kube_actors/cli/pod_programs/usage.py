@@ -79,7 +79,7 @@ def target_ports(template: Object, objects: Sequence[Object]) -> Iterator[int]:
 def survey(objects: Sequence[Object], images: Mapping[str, Image]) -> list[Usage]:
     """Return each image of the objects once, in order. ``images`` are the user's entries."""
     users: dict[str, list[tuple[Object, dict[str, Any]]]] = {}
-    for obj, container in _containers(objects):
+    for obj, container in containers_in(objects):
         users.setdefault(container["image"], []).append((obj, container))
     return [
         Usage(
@@ -104,7 +104,8 @@ def unused_entries(usages: Sequence[Usage], images: Mapping[str, Image]) -> list
     return [key for key in images if key not in used]
 
 
-def _containers(objects: Sequence[Object]) -> Iterator[tuple[Object, dict[str, Any]]]:
+def containers_in(objects: Sequence[Object]) -> Iterator[tuple[Object, dict[str, Any]]]:
+    """Yield each container that names an image, with its pod or workload."""
     for obj in objects:
         spec = field_at(template_of(obj), "spec")
         for container in (*objects_at(spec, "initContainers"), *objects_at(spec, "containers")):

@@ -12,6 +12,7 @@ from attrs import Factory
 
 from kube_actors._base.frozen import define
 from kube_actors.actor import Actor, Child, Supervisor
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan, forget_network, stored_network
@@ -32,6 +33,7 @@ from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.controllers import LOAD_BALANCER
 from kube_actors.dns import DnsSockets, Resolve
+from kube_actors.host.features import NFTABLES
 from kube_actors.network import ClusterNetwork, NodeNetwork
 from kube_actors.proxy import (
     on_loopback,
@@ -247,7 +249,8 @@ async def _choose_network(
             try:
                 await _build(wiring, config, attempt)
             except OSError as error:
-                reason = str(error)
+                lack = await run_in_thread(NFTABLES.lack)
+                reason = str(lack._replace(reason=str(error)) if lack else error)
             else:
                 stack.push_async_exit(attempt.pop_all())
                 return wiring

@@ -39,7 +39,7 @@ def require_isolation(config: ClusterConfig, remedy: str) -> None:
         if reason := namespaces_unavailable():
             raise InvalidConfig(
                 f"pods cannot have their own namespaces here ({reason}), so they could signal "
-                f"your processes and change your files: allow user namespaces, or {remedy}"
+                f"your processes and change your files: mend that, or {remedy}"
             )
 
 

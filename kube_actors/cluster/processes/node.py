@@ -49,7 +49,7 @@ from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, ImagePolicy
 
 READY_POLL_S = 0.05
 
@@ -71,6 +71,7 @@ class NodeOptions:
     eviction_max_pod_grace_period: int = 0
     timings: Timings = attrs.field(factory=Timings)
     images: Mapping[str, Image | tuple[str, ...]] = attrs.field(factory=dict, hash=False)
+    local_images: bool = False
 
 
 class NodeProcess(anyio.AsyncContextManagerMixin):
@@ -198,4 +199,5 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
             apiservers=apiservers,
             timings=options.timings,
             real=real,
+            image_policy=ImagePolicy(options.local_images),
         )

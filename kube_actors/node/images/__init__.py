@@ -1,8 +1,8 @@
 """Container images: OCI images, and host programs that substitute for them.
 
 A ``Catalogue`` maps image names, with or without a tag, to the host programs that run in their
-place. Real images are loaded from files or pulled from registries into the machine's
-``ImageStore``.
+place. Real images are loaded from files, copied from Docker or Podman, or pulled from registries
+into the machine's ``ImageStore``.
 """
 
 from typing import TYPE_CHECKING
@@ -25,14 +25,18 @@ from kube_actors.node.images.interpreter import (
 )
 from kube_actors.node.images.logins import logins_for
 from kube_actors.node.images.platforms import ARCHITECTURE
+from kube_actors.node.images.policy import IMAGE_RUNTIMES, ImagePolicy
 from kube_actors.node.images.python_image import PythonImage
 
 if TYPE_CHECKING:
+    from kube_actors.node.images.archives import load
     from kube_actors.node.images.dockerfile import Stage, read_dockerfile
+    from kube_actors.node.images.engines import has_engine
     from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.layers import BadImage
-    from kube_actors.node.images.manifests import load
+    from kube_actors.node.images.owners import owned_root
     from kube_actors.node.images.registry import pull
+    from kube_actors.node.images.sources import Fetch
     from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage
 else:
     __getattr__ = lazy_exports(__name__)
@@ -42,17 +46,22 @@ __all__ = [
     "BUILTIN_IMAGES",
     "BadImage",
     "Catalogue",
+    "Fetch",
     "HeldImage",
+    "IMAGE_RUNTIMES",
     "Image",
+    "ImagePolicy",
     "ImageStore",
     "PYTHON",
     "PythonImage",
     "SCRIPTED_IMAGE",
     "Stage",
     "StoredImage",
+    "has_engine",
     "load",
     "logins_for",
     "missing_names",
+    "owned_root",
     "parse_images",
     "pull",
     "python_paths",

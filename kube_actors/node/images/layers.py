@@ -19,6 +19,7 @@ from typing import IO, Any, cast
 
 from attrs import define
 
+from kube_actors.host import is_real_root
 from kube_actors.node.confinement import parts_below, segment
 
 _WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
@@ -26,6 +27,7 @@ _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
 _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
 _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
+Owners = dict[Path, tuple[int, int]]
 _TOO_MUCH = "the unpacked image exceeds the size or file count limit"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
@@ -117,14 +119,19 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
             if content is not None:
                 with (place := layer / str(number)).open("xb") as file:
                     shutil.copyfileobj(content, file)
-                _describe(member, place)
+                if held := member.pax_headers.get(f"SCHILY.xattr.{_CAPABILITIES}"):
+                    value = held.encode("utf-8", "surrogateescape")
+                    place.with_suffix(".capabilities").write_bytes(value)
+                _describe(member, place, place)
 
 
-def lay(layer: Path, root: Path, left: Allowance) -> None:
+def lay(layer: Path, root: Path, left: Allowance, owners: Owners | None = None) -> None:
     """Apply a layer's files and whiteouts to the image's root directory.
 
     ``layer`` is a directory that ``unpack`` has filled. ``left`` limits how many more files the
-    image may have, and is reduced. Raises BadImage and OSError.
+    image may have, and is reduced. Only the machine's root gives files their owners, unless there
+    are ``owners``: then other users' files are copies, and it gets the owner of each directory.
+    Raises BadImage and OSError.
     """
     # Store hashes only: a million long paths would take gigabytes.
     laid: set[int] = set()
@@ -143,6 +150,7 @@ def lay(layer: Path, root: Path, left: Allowance) -> None:
             for each in reversed(missing):
                 each.mkdir()
                 each.chmod(0o755)
+                (owners or {}).pop(each, None)
             if place.name == _OPAQUE:
                 _clear(place.parent, laid)
             elif place.name.startswith(_WHITEOUT):
@@ -152,6 +160,8 @@ def lay(layer: Path, root: Path, left: Allowance) -> None:
                 _remove(place)
             else:
                 _put(layer / str(number), member, place, root)
+                if owners is not None:
+                    _give(layer / str(number), member, place, owners)
             laid.update(hash(str(each)) for each in (place, *place.parents))
 
 
@@ -204,17 +214,33 @@ def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> Non
         os.mkfifo(place)
     else:
         return os.link(content, place)
-    return _describe(member, place)
+    return _describe(member, place, content)
 
 
-def _describe(member: tarfile.TarInfo, place: Path) -> None:
-    # Without root, one user owns all files and must be able to apply the next layer.
-    with suppress(OSError):
-        os.chown(place, member.uid, member.gid, follow_symlinks=False)
+def _give(content: Path, member: tarfile.TarInfo, place: Path, owners: Owners) -> None:
+    if member.isdir():
+        owners[place] = member.uid, member.gid
+    elif not member.islnk() and (member.uid or member.gid or _capabilities(content)):
+        if not (member.issym() or member.isfifo()):
+            place.unlink()
+            shutil.copyfile(content, place)
+        _describe(member, place, content, gives=True)
+
+
+def _capabilities(content: Path) -> bytes:
+    with suppress(FileNotFoundError):
+        return content.with_suffix(".capabilities").read_bytes()
+    return b""
+
+
+def _describe(member: tarfile.TarInfo, place: Path, content: Path, *, gives: bool = False) -> None:
+    # Otherwise one user owns all files, so as to apply the next layer and to delete them.
+    if gives := gives or is_real_root():
+        with suppress(OSError):
+            os.chown(place, member.uid, member.gid, follow_symlinks=False)
     if not member.issym():
         place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
         os.utime(place, (member.mtime, member.mtime))
-        if said := member.pax_headers.get(f"SCHILY.xattr.{_CAPABILITIES}"):
-            # This needs root; if we are not root, the container runs as root anyway.
+        if gives and (value := _capabilities(content)):
             with suppress(OSError):
-                os.setxattr(place, _CAPABILITIES, said.encode("utf-8", "surrogateescape"))
+                os.setxattr(place, _CAPABILITIES, value)

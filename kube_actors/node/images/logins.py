@@ -27,8 +27,21 @@ _MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 
 def logins_for(image: str, secrets: Iterable[Object]) -> tuple[str, ...]:
     """Return ``user:password`` of each matching entry, best first; malformed ones are skipped."""
+    return _matching(image, [each for secret in secrets for each in _entries(secret)])
+
+
+def logins_in_config(image: str, config: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the same of a Docker ``config.json``. An identity token is a login without a user."""
+    entries = []
+    for url, entry in (config.get("auths") or {}).items():
+        with suppress(*_MALFORMED):
+            token = _folded(entry).get("identitytoken")
+            entries.append((_key(url), f":{token}" if token else _login(_folded(entry))))
+    return _matching(image, entries)
+
+
+def _matching(image: str, entries: list[tuple[str, str]]) -> tuple[str, ...]:
     host, path = repository_of(image)
-    entries = [each for secret in secrets for each in _entries(secret)]
     # The sort is stable: credentials for the same key stay in the order of their Secrets.
     entries.sort(key=lambda entry: entry[0], reverse=True)
     found = [login for key, login in entries if _matches(key, host, path)]

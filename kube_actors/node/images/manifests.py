@@ -1,21 +1,16 @@
-"""Resolves OCI indexes and manifests, verifying digests, and loads images from files."""
+"""Resolves OCI indexes and manifests, verifying digests."""
 
 import hashlib
-import tarfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack
+from contextlib import AbstractContextManager
 from functools import partial
-from itertools import filterfalse
-from pathlib import Path
 from typing import IO, Any
 
 import orjson
 
-from kube_actors.api import names as spelling
-from kube_actors.node.images.catalogue import full_name
-from kube_actors.node.images.layers import BadImage, within
+from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.platforms import ARCHITECTURE, rank
-from kube_actors.node.images.store import ImageStore, refusing, sha256_digest
+from kube_actors.node.images.store import ImageStore, Meter, sha256_digest
 
 Fetch = Callable[[str, str], AbstractContextManager[IO[bytes]]]
 """A function that opens a manifest or blob, given ``manifests`` or ``blobs`` and a reference."""
@@ -34,19 +29,25 @@ _LAYER_TYPES = ("application/vnd.oci.image.layer.", "application/vnd.docker.imag
 _DOCUMENT_BYTES_MAX = 4 << 20
 _MANIFESTS_MAX = 32
 """The maximum number of manifests and nested indexes read to find one image."""
-_NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 _Json = Mapping[str, Any]
 
 
 def take(
-    store: ImageStore, names: Sequence[str], reference: str, fetch: Fetch, *, pulled: bool = False
+    store: ImageStore,
+    names: Sequence[str],
+    reference: str,
+    fetch: Fetch,
+    *,
+    pulled: bool = False,
+    source_id: str = "",
+    meter: Meter | None = None,
 ) -> None:
     """Fetch the image that a tag or digest refers to, and add it to ``store`` under ``names``.
 
     From a multi-platform index, the image for this machine is chosen. ``fetch`` is a function that
-    opens a manifest or blob.
+    opens a manifest or blob. ``source_id`` is noted in place of the manifest's digest.
     """
-    document = _document(fetch, "manifests", reference)
+    document = read_document(fetch, "manifests", reference)
     manifest = orjson.loads(document)
     if "manifests" in manifest:
         manifest = _choose(manifest["manifests"], fetch)
@@ -54,21 +55,28 @@ def take(
         raise BadImage("Docker schema 1 is not supported: push the image again with a current tool")
     if not _is_image(manifest):
         raise BadImage(f"it is an artifact of type {manifest['config']['mediaType']}, not an image")
-    layers = [partial(fetch, "blobs", _digest(each)) for each in _layers(manifest)]
-    config = _document(fetch, "blobs", _digest(manifest["config"]))
-    store.add(names, config, layers, pulled=pulled, manifest_digest=_digest_of(document))
+    layers = [partial(fetch, "blobs", digest_in(each)) for each in _layers(manifest)]
+    config = read_document(fetch, "blobs", digest_in(manifest["config"]))
+    sizes = [each.get("size") or 0 for each in _layers(manifest)]
+
+    def note(layer: int, read_bytes: int) -> None:
+        if meter:
+            meter(sum(sizes[:layer]) + min(read_bytes, sizes[layer]), sum(sizes))
+
+    digest = source_id or _digest_of(document)
+    store.add(names, config, layers, pulled=pulled, manifest_digest=digest, note=note)
 
 
 def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:
     """Return the manifest that suits this machine best, looking into nested indexes."""
-    pending = _candidates(descriptors)
+    pending = candidates(descriptors)
     for _ in range(_MANIFESTS_MAX):
         if not pending:
             break
         descriptor = pending.pop(0)
-        manifest: _Json = orjson.loads(_document(fetch, "manifests", _digest(descriptor)))
+        manifest: _Json = orjson.loads(read_document(fetch, "manifests", digest_in(descriptor)))
         if "manifests" in manifest:
-            pending[:0] = _candidates(manifest["manifests"])
+            pending[:0] = candidates(manifest["manifests"])
         elif _is_image(manifest) and (descriptor.get("platform") or _is_runnable(manifest, fetch)):
             return manifest
     offered = (each["platform"] for each in descriptors if each.get("platform"))
@@ -79,7 +87,7 @@ def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:
     )
 
 
-def _candidates(descriptors: Sequence[_Json]) -> list[_Json]:
+def candidates(descriptors: Sequence[_Json]) -> list[_Json]:
     """Sort the descriptors that may suit this machine; those without a platform come last."""
     known = [each for each in descriptors if each.get("mediaType") in (None, *MEDIA_TYPES)]
     ranked = [each for each in known if each.get("platform") and rank(each["platform"]) is not None]
@@ -92,7 +100,9 @@ def _is_image(manifest: _Json) -> bool:
 
 
 def _is_runnable(manifest: _Json, fetch: Fetch) -> bool:
-    return rank(orjson.loads(_document(fetch, "blobs", _digest(manifest["config"])))) is not None
+    return (
+        rank(orjson.loads(read_document(fetch, "blobs", digest_in(manifest["config"])))) is not None
+    )
 
 
 def _layers(manifest: _Json) -> Iterator[_Json]:
@@ -105,54 +115,7 @@ def _layers(manifest: _Json) -> Iterator[_Json]:
             yield each
 
 
-def load(store: ImageStore, path: Path, name: str = "") -> list[str]:
-    """Load images from an OCI layout (directory or tar) or a ``docker save`` archive.
-
-    Returns their names; ``name`` overrides the names in the file. Raises BadImage.
-    """
-    with refusing(), ExitStack() as stack:
-        archive = None if path.is_dir() else stack.enter_context(tarfile.open(path))
-        members = {each.name.removeprefix("./"): each for each in archive or ()}
-
-        def part(_: str, reference: str) -> Any:
-            inside = reference.replace("sha256:", "blobs/sha256/")
-            return (
-                archive.extractfile(members[inside]) if archive else within(path, inside).open("rb")
-            )
-
-        if "manifest.json" in members:
-            loaded = []
-            for each in orjson.loads(_document(part, "", "manifest.json")):
-                loaded += (names := _names([name] if name else each.get("RepoTags") or ()))
-                layers = [partial(part, "", layer) for layer in each["Layers"]]
-                store.add(names, _document(part, "", each["Config"]), layers)
-            return loaded
-        by_name: dict[str, list[_Json]] = {}
-        for each in orjson.loads(_document(part, "", "index.json"))["manifests"]:
-            # Ignore a bare tag: it has no meaning outside its layout.
-            said = [n for n in map(each.get("annotations", {}).get, _NAMED_BY) if n and ":" in n]
-            if (each.get("platform") or {}).get("os") != "unknown":  # Not an attestation.
-                by_name.setdefault(_names([name] if name else said[:1])[0], []).append(each)
-        for found, entries in by_name.items():
-            # Entries with the same name are either platforms, or versions with the newest last.
-            suitable = _candidates(entries[::-1]) if len(entries) > 1 else entries
-            if not suitable:
-                raise BadImage(f"{found} has no image for linux/{ARCHITECTURE}")
-            take(store, [found], _digest(suitable[0]), part)
-        return list(by_name)
-
-
-def _names(given: Sequence[str]) -> list[str]:
-    if not given:
-        raise BadImage(
-            "the image has no name that a pod could refer to: give it one, as in --name app:1"
-        )
-    for wrong in filterfalse(spelling.is_image, given):
-        raise BadImage(f"{wrong[:200]!r} is not a valid image reference, such as --name app:1")
-    return list(map(full_name, given))
-
-
-def _digest(descriptor: Mapping[str, str]) -> str:
+def digest_in(descriptor: Mapping[str, str]) -> str:
     return sha256_digest(descriptor["digest"])
 
 
@@ -160,7 +123,7 @@ def _digest_of(data: bytes) -> str:
     return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
-def _document(fetch: Fetch, kind: str, reference: str) -> bytes:
+def read_document(fetch: Fetch, kind: str, reference: str) -> bytes:
     with fetch(kind, reference) as source:
         data = source.read(_DOCUMENT_BYTES_MAX + 1)
     if len(data) > _DOCUMENT_BYTES_MAX:

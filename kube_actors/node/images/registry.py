@@ -20,7 +20,7 @@ from kube_actors.node.images.catalogue import HUB, full_name, repository_of, spl
 from kube_actors.node.images.challenges import parse_challenges
 from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.manifests import MEDIA_TYPES, take
-from kube_actors.node.images.store import ImageStore, refusing
+from kube_actors.node.images.store import ImageStore, Meter, refusing
 from kube_actors.node.images.transport import Transport, Unreachable, basic, is_loopback
 
 _ACCEPT = ", ".join((*MEDIA_TYPES, "*/*"))
@@ -42,7 +42,13 @@ class _Rejected(Exception):
         self.status = status
 
 
-def pull(store: ImageStore, name: str, logins: Sequence[str], given_up: threading.Event) -> None:
+def pull(
+    store: ImageStore,
+    name: str,
+    logins: Sequence[str],
+    given_up: threading.Event,
+    meter: Meter | None = None,
+) -> None:
     """Pull an image from its registry, trying each login and then anonymous access.
 
     An image that has not changed costs one HEAD request. Raises BadImage.
@@ -55,7 +61,7 @@ def pull(store: ImageStore, name: str, logins: Sequence[str], given_up: threadin
             try:
                 known = store.manifest_digests(name)
                 if not known or repository.digest_of(reference) not in known:
-                    take(store, (name,), reference, repository.fetch, pulled=True)
+                    take(store, (name,), reference, repository.fetch, pulled=True, meter=meter)
                 return
             except _Rejected as error:
                 errors.append(str(error))
@@ -253,6 +259,9 @@ class _Download(io.RawIOBase):
 
     def readable(self) -> bool:
         return True
+
+    def tell(self) -> int:
+        return self._offset
 
     def readinto(self, buffer: Any) -> int:
         self._repository.check_wanted()

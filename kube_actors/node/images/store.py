@@ -17,6 +17,7 @@ import tempfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
+from functools import partial
 from http.client import HTTPException
 from importlib import import_module
 from pathlib import Path
@@ -28,7 +29,7 @@ import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.node.confinement import read_some
-from kube_actors.node.images.catalogue import Image, full_name
+from kube_actors.node.images.catalogue import Image, full_name, local_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
 from kube_actors.serialization import make_private_directory, remove_tree
 
@@ -36,6 +37,8 @@ with suppress(ImportError):  # Only real pods use images, and they need Linux.
     import fcntl
 
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
+Meter = Callable[[int, int], None]
+"""Is told how many bytes of how many have arrived."""
 _PIECE, _BLOCK_BYTES = 1 << 20, 4096
 _LINKS_MAX = 16_000
 _FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
@@ -59,13 +62,13 @@ def refusing() -> Iterator[None]:
         raise BadImage(str(error)) from None
 
 
-def _program(config: bytes) -> tuple[Image, str]:
+def _program(config: bytes) -> tuple[Image, str, tuple[str, ...]]:
     said = orjson.loads(config).get("config") or {}
     env = dict(each.partition("=")[::2] for each in said.get("Env") or ())
     entry, arguments = (tuple(map(str, said.get(key) or ())) for key in ("Entrypoint", "Cmd"))
     number = _stop_signal(str(said.get("StopSignal")))
     program = Image(entry, arguments, env, str(said.get("WorkingDir") or ""), stop_signal=number)
-    return program, str(said.get("User") or 0)
+    return program, str(said.get("User") or 0), tuple(said.get("Volumes") or ())
 
 
 def _stop_signal(text: str) -> int:
@@ -95,7 +98,7 @@ class HeldImage:
 class StoredImage:
     """A handle to an image in the local store, which prevents its garbage collection until closed.
 
-    Creating one raises OSError if the image is missing.
+    ``volumes`` are its ``VOLUME`` paths. Creating one raises OSError if it is missing.
     """
 
     def __init__(self, place: Path) -> None:
@@ -103,7 +106,8 @@ class StoredImage:
         self._held = (place / "config.json").open("rb")
         try:
             fcntl.flock(self._held, fcntl.LOCK_SH | fcntl.LOCK_NB)
-            self.program, self._user = _program((place / "config.json").read_bytes())
+            config = (place / "config.json").read_bytes()
+            self.program, self._user, self.volumes = _program(config)
         except OSError:
             self._held.close()
             raise
@@ -123,6 +127,16 @@ class StoredImage:
             return _id(user[2]), _id(group) if gid is None else gid, others
         except ValueError:
             raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
+
+    def home(self, uid: int) -> str:
+        """Return a user's home directory."""
+        users = (each for each in self._table("passwd") if len(each) > 5)
+        return next((each[5] for each in users if each[2] == str(uid)), "/")
+
+    @property
+    def is_replaceable(self) -> bool:
+        """True if it was only pulled, or copied from an engine, and never loaded from a file."""
+        return self.root.with_name(_PULLED).exists()
 
     def find(self, path: str) -> Path:
         """Resolve a path in the image to a host path inside its root. Raises BadImage."""
@@ -174,10 +188,23 @@ class ImageStore:
         return sum(each.stat().st_size for each in place.glob("layers/*/*"))
 
     def open(self, name: str) -> StoredImage | None:
-        """Open the image with this name, or return None; the caller closes it."""
-        with suppress(OSError):
-            return StoredImage(self._link(name).resolve())
+        """Open the image with this name, or with Podman's for it, or return None. Close it."""
+        for each in (name, local_name(name)):
+            with suppress(OSError):
+                return StoredImage(self._link(each).resolve())
         return None
+
+    def named_s(self, name: str) -> float:
+        """Return when an image got this name, or 0."""
+        for each in (name, local_name(name)):
+            with suppress(OSError):
+                return self._link(each).lstat().st_mtime
+        return 0.0
+
+    def spool(self) -> IO[bytes]:
+        """Return a nameless file on the store's disk, since /tmp may be small."""
+        make_private_directory(self.directory)
+        return tempfile.TemporaryFile(dir=self.directory)
 
     def manifest_digests(self, name: str) -> set[str]:
         """Return the digests of the manifests and indexes that are known to resolve to an image."""
@@ -194,8 +221,12 @@ class ImageStore:
         *,
         pulled: bool = False,
         manifest_digest: str = "",
+        note: Callable[[int, int], None] = lambda layer, read_bytes: None,
     ) -> None:
-        """Store an image under ``names``, reading only layers not yet stored. Raises BadImage."""
+        """Store an image under ``names``, reading only layers not yet stored. Raises BadImage.
+
+        ``note`` is told the index of the layer that is being read, and how much of it has been.
+        """
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
         # Lock by ID prefix: nodes fetch an image once, and a slow pull rarely blocks others.
         with refusing(), self._alone(place.name[:2]) as own, ExitStack() as held:
@@ -204,7 +235,7 @@ class ImageStore:
             except OSError:
                 if pulled:
                     self._make_room()
-                _build(config, layers, own / "new", place.parent)
+                _build(config, layers, own / "new", place.parent, note)
                 if pulled:
                     (own / "new" / _PULLED).touch()
             with self._changing():
@@ -294,7 +325,7 @@ def _used_share(path: Path) -> float:
     return 1 - usage.free / max(1, usage.total)
 
 
-def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) -> None:
+def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path, note: Meter) -> None:
     _program(config)
     digests = orjson.loads(config)["rootfs"].get("diff_ids") or ()
     if len(digests) != len(layers):
@@ -306,16 +337,17 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
     left = Allowance()
     left.bytes = min(left.bytes, shutil.disk_usage(place).free // 3)
     left.files = min(left.files, left.bytes // _BLOCK_BYTES)
-    for layer, digest in zip(layers, digests, strict=True):
+    for number, (layer, digest) in enumerate(zip(layers, digests, strict=True)):
         unpacked = place / "layers" / sha256_digest(digest).removeprefix("sha256:")
         if not unpacked.exists() and not _borrowed(images, unpacked):
             # Verify the layer's digest against the configuration before unpacking it.
             with (
                 layer() as packed,
-                _inflating(packed) as source,
+                inflating(packed) as source,
                 tempfile.TemporaryFile(dir=place) as plain,
             ):
-                if (found := _inflate(source, plain, left.bytes)) != digest:
+                found = _inflate(source, plain, left.bytes, packed, partial(note, number))
+                if found != digest:
                     raise BadImage(f"layer digest mismatch: got {found}, expected {digest}")
                 plain.seek(0)
                 unpacked.mkdir(parents=True)
@@ -349,7 +381,8 @@ def _link(source: str, target: str) -> None:
 
 
 @contextmanager
-def _inflating(packed: Any) -> Iterator[Any]:
+def inflating(packed: Any) -> Iterator[Any]:
+    """Yield the content of a stream with ``peek`` that may be gzip or zstd. Raises BadImage."""
     if (magic := packed.peek(4)[:4]) and any(each.startswith(magic) for each in _ZSTD):
         try:
             zstd = import_module(
@@ -365,11 +398,15 @@ def _inflating(packed: Any) -> Iterator[Any]:
         yield gzip.GzipFile(fileobj=packed) if magic[:1] == b"\x1f" else packed
 
 
-def _inflate(source: IO[bytes], plain: IO[bytes], most: int) -> str:
+def _inflate(
+    source: IO[bytes], plain: IO[bytes], most: int, packed: IO[bytes], note: Callable[[int], None]
+) -> str:
     digest = hashlib.sha256()
     while piece := source.read(_PIECE):
         digest.update(piece)
         plain.write(piece)
+        with suppress(OSError):  # Not every stream knows its position.
+            note(packed.tell())
         if plain.tell() > most:
             raise BadImage(f"a layer unpacks to more than {most} bytes")
     return f"sha256:{digest.hexdigest()}"

@@ -82,7 +82,7 @@ class ProcessContainer:
 
     def _its(self, words: tuple[str, ...]) -> Sequence[str]:
         """Expand ``$(NAME)`` in a catalogue image's command, but not in an OCI image's."""
-        return words if isinstance(self.place, BundleSandbox) else expand_all(words, self.env)
+        return words if self.status.id.startswith("oci:") else expand_all(words, self.env)
 
     def spawn(self) -> ProcessGroup:
         """Spawn the container's process group and write its PID file.

@@ -9,7 +9,6 @@ import ctypes
 import errno
 import fcntl
 import os
-import shutil
 import struct
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -22,15 +21,15 @@ from attrs import Factory
 from kube_actors._base.frozen import define
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.host import close_descriptor, close_on_fork, run_child
+from kube_actors.host.features import LOOP_DEVICES, find_program, open_loop_device
 from kube_actors.node.runtimes.process.sandbox import Isolation
 from kube_actors.node.runtimes.protocol import Mount
 from kube_actors.serialization import make_private_directory, remove_tree
 
 SIZE_BYTES_MIN: Final = 4 << 20
 """A smaller file system would have no journal."""
-_CONTROL: Final = "/dev/loop-control"
 # From linux/loop.h and linux/ext4.h.
-_GET_FREE, _CONFIGURE, _AUTOCLEAR = 0x4C82, 0x4C0A, 4
+_CONFIGURE, _AUTOCLEAR = 0x4C0A, 4
 _LOOP_CONFIG: Final = struct.Struct("I56xI240x")
 _SHUTDOWN, _NO_LOG_FLUSH = 0x8004587D, 2
 _OPTIONS: Final = "commit=3600,noauto_da_alloc,noinit_itable"
@@ -38,19 +37,10 @@ _OPTIONS: Final = "commit=3600,noauto_da_alloc,noinit_itable"
 _DETACH_S_MAX: Final = 30.0
 
 
-def _mkfs() -> str | None:
-    return shutil.which("mkfs.ext4", path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin")
-
-
 def disks_unavailable() -> str:
     """Return what this machine lacks for disk volumes, or ""."""
-    if os.geteuid() or Path("/proc/self/uid_map").read_text().split() != ["0", "0", "4294967295"]:
-        return "root"
-    try:
-        os.close(_open_free_device()[1])
-    except OSError as error:
-        return f"loop devices ({error})"
-    return "" if _mkfs() else "mkfs.ext4, from the package e2fsprogs"
+    lack = LOOP_DEVICES.lack()
+    return lack.reason.removeprefix("it needs ") if lack else ""
 
 
 @define
@@ -171,7 +161,7 @@ def _format(image: Path, size_bytes: int) -> None:
         with unfinished.open("wb") as file:
             file.truncate(min(max(size_bytes, SIZE_BYTES_MIN), 1 << 62))
         lazy = "lazy_itable_init=1,lazy_journal_init=1"
-        command = [str(_mkfs()), "-qF", "-m0", "-E", lazy, str(unfinished)]
+        command = [str(find_program("mkfs.ext4")), "-qF", "-m0", "-E", lazy, str(unfinished)]
         done = run_child(command, env={})
         if done.returncode:
             words = done.stderr.decode(errors="replace").split()
@@ -202,7 +192,7 @@ async def _attach(image: Path) -> _Attached:
 def _configure(backing: int) -> _Attached:
     # The loop device keeps the open file, and so the lock, for as long as it is attached.
     fcntl.flock(backing, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    device, descriptor = _open_free_device()
+    device, descriptor = open_loop_device()
     try:
         fcntl.ioctl(descriptor, _CONFIGURE, _LOOP_CONFIG.pack(backing, _AUTOCLEAR))
     except OSError:
@@ -210,9 +200,3 @@ def _configure(backing: int) -> _Attached:
         raise
     close_on_fork(descriptor)
     return _Attached(device, descriptor)
-
-
-def _open_free_device() -> tuple[str, int]:
-    with open(_CONTROL, "rb", buffering=0) as control:
-        device = f"/dev/loop{fcntl.ioctl(control, _GET_FREE)}"
-    return device, os.open(device, os.O_RDWR)

@@ -30,6 +30,7 @@ from kube_actors.node.runtimes.process.sandbox import (
     LinkedSandbox,
     MountedSandbox,
     PodNamespaces,
+    SingleUserSandbox,
 )
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -56,7 +57,8 @@ class ProcessPod:
 
     ``oci`` is the path of runc or crun, or None if host programs substitute for images. ``images``
     stay locked against garbage collection until the pod is removed. ``pulls`` holds the pending and
-    failed pulls.
+    failed pulls, and ``looked_up`` the images that local engines were asked for. The entries of
+    ``winners`` run as on a node without images.
     """
 
     config: SandboxConfig
@@ -64,6 +66,8 @@ class ProcessPod:
     namespaces: PodNamespaces | None
     oci: str | None
     node_dir: Path
+    winners: Catalogue | None = None
+    looked_up: set[str] = Factory(set)
     containers: list[ProcessContainer] = Factory(list)
     images: list[tuple[str, StoredImage]] = Factory(list)
     pulls: dict[str, ImageStatus] = Factory(dict)
@@ -73,6 +77,10 @@ class ProcessPod:
         """Check whether any of the pod's processes has not been reaped yet."""
         held = self.namespaces is not None and self.namespaces.alive
         return held or any(each.group for each in self.containers)
+
+    def runs_image(self, name: str) -> bool:
+        """Check whether a container with this image gets the real one, if that can be had."""
+        return bool(self.oci) and not (self.winners and self.winners.key_for(name, stock=False))
 
     def stored(self, name: str) -> StoredImage | None:
         """Return the image that ``name`` last resolved to for this pod, or None."""
@@ -99,15 +107,16 @@ class ProcessPod:
         """Create a container and its files on disk, without starting it. Raises RuntimeRefused."""
         key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
         digest = hashlib.sha256(key.encode()).hexdigest()
-        stored = self.stored(config.image) if self.oci else None
-        entry = catalogue.find(config.image, stock=not self.oci)
+        is_oci = self.runs_image(config.image)
+        stored = self.stored(config.image) if is_oci else None
+        entry = catalogue.find(config.image, stock=not is_oci)
         image = stored.program if stored else entry or Image()
         scheme, ref = ("oci", stored.id) if stored else ("process", f"process://{config.image}")
         status = ContainerStatus.of(config, f"{scheme}://{digest}", ref, now)
         with refused_as("CreateContainerError", BadImage):
-            if server := not stored and _server(image, catalogue, config.image, self.oci):
+            if server := not stored and _server(image, catalogue, config.image, is_oci):
                 image, config = self._stock(server, image, config)
-            elif not self.oci and catalogue.is_busybox(config.image):
+            elif not is_oci and catalogue.is_busybox(config.image):
                 image, config = self._applets(image, config)
             config = evolve(config, security=_security(config.security, image, stored))
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
@@ -115,14 +124,14 @@ class ProcessPod:
             cgroup = Cgroup(cgroups, ours[:16], digest[:16])
             if self.namespaces is not None:
                 config = evolve(config, managed=(*cgroup.seen(config.limits), *config.managed))
-            if missing_names() and not self.oci:
+            if missing_names() and not is_oci:
                 links = Mount(_LINKS, self._link_python(), True)
                 config = evolve(config, managed=(links, *config.managed))
             if isinstance(image, PythonImage):
                 image, config = self._python(image, config, digest)
             place = self._place(config, image, stored)
             return ProcessContainer(
-                config, self.config, image, place, self._env(), status, cgroup, clock
+                config, self.config, image, place, self._env(is_oci=is_oci), status, cgroup, clock
             )
 
     def kill(self) -> None:
@@ -210,10 +219,13 @@ class ProcessPod:
             dropped = (*config.security.drop, "SYS_PTRACE")
             config = evolve(config, security=evolve(config.security, drop=dropped))
         if stored and self.oci:
-            return BundleSandbox(self.namespaces, own, config, stored, self.oci)
+            has_users = "users" in self.namespaces.launcher.can
+            if has_users or stored.user(config.security.user, config.security.group)[:2] == (0, 0):
+                return BundleSandbox(self.namespaces, own, config, stored, self.oci)
+            return SingleUserSandbox(self.namespaces, own, config, stored, self.node_dir)
         config = evolve(config, managed=(*_directories(image), *config.managed))
         return MountedSandbox(
-            self.namespaces, own, config, image, self.node_dir, bare=bool(self.oci)
+            self.namespaces, own, config, image, self.node_dir, bare=self.runs_image(config.image)
         )
 
     def _link_python(self) -> Path:
@@ -227,9 +239,9 @@ class ProcessPod:
                 (directory / name).symlink_to(PYTHON)
         return directory
 
-    def _env(self) -> dict[str, str]:
+    def _env(self, *, is_oci: bool = False) -> dict[str, str]:
         path = [*script_directories(), os.environ.get("PATH", os.defpath)]
-        if missing_names() and not self.oci:
+        if missing_names() and not is_oci:
             path.insert(0, _LINKS if self.namespaces else str(self._link_python()))
         return {
             "PATH": ":".join(path),
@@ -243,10 +255,10 @@ class ProcessPod:
         }
 
 
-def _server(entry: Image, catalogue: Catalogue, name: str, oci: str | None) -> "Server | None":
+def _server(entry: Image, catalogue: Catalogue, name: str, is_oci: bool) -> "Server | None":
     """Return the stock server that a container runs or builds on. Raises RuntimeRefused."""
     try:
-        return entry.base_server() or (None if oci else catalogue.stock_server(name))
+        return entry.base_server() or (None if is_oci else catalogue.stock_server(name))
     except ValueError as error:
         raise RuntimeRefused("CreateContainerError", f"the image's base: {error}") from None
 

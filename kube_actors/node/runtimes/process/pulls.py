@@ -8,7 +8,16 @@ from functools import partial
 import anyio
 
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.node.images import BadImage, Catalogue, HeldImage, ImageStore, pull
+from kube_actors.node.images import (
+    BadImage,
+    Catalogue,
+    Fetch,
+    HeldImage,
+    ImagePolicy,
+    ImageStore,
+    has_engine,
+    pull,
+)
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.protocol import ImageSpec, ImageState, ImageStatus, SandboxState
 
@@ -23,12 +32,15 @@ class Pulls:
 
     The catalogue maps image names to host programs, which need no pull. A pod that runs OCI images
     falls back to such a program only if the store has no image of that name and the container gives
-    no command. ``by_default`` is true if pods without a RuntimeClass run OCI images.
+    no command, unless ``policy`` lets entries win. ``by_default`` is true if pods without a
+    RuntimeClass run OCI images.
     """
 
-    def __init__(self, catalogue: Catalogue, *, by_default: bool) -> None:
+    def __init__(self, catalogue: Catalogue, policy: ImagePolicy, *, by_default: bool) -> None:
         self._catalogue, self._store, self._by_default = catalogue, ImageStore(), by_default
-        self._waiting: deque[tuple[ProcessPod, str, Sequence[str]]] = deque()
+        self._policy = policy
+        self._waiting: deque[tuple[ProcessPod, str, Sequence[str] | None]] = deque()
+        """Each pod, image and logins. Without logins, only the local engines are asked."""
         self._asked = anyio.Event()
         self._pulling: anyio.CancelScope | None = None
 
@@ -48,13 +60,16 @@ class Pulls:
         in the catalogue or the container gives a command.
         """
         name = spec.image
+        if pod and self._must_look(pod, spec):
+            pod.looked_up.add(name)
+            self._queue(pod, name, None)
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
             pod.hold(name, found)
         real = pod is not None and self._is_real(pod, spec)
         is_known = self._catalogue.key_for(name) is not None or self._catalogue.stock_server(name)
         if not real and (spec.has_command or is_known):
-            text = self._catalogue.substitution(name, stock=not (pod and pod.oci))
+            text = self._catalogue.substitution(name, stock=not (pod and pod.runs_image(name)))
             return ImageStatus(ImageState.PRESENT, f"process://{name}", substitution=text)
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
@@ -65,7 +80,19 @@ class Pulls:
 
     def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
         stands_in = self._catalogue.key_for(spec.image, stock=False) and not spec.has_command
-        return bool(spec.volume or (pod.oci and (pod.stored(spec.image) or not stands_in)))
+        is_image = pod.runs_image(spec.image) and (pod.stored(spec.image) or not stands_in)
+        return bool(spec.volume or is_image)
+
+    def _must_look(self, pod: ProcessPod, spec: ImageSpec) -> bool:
+        """Each pod asks the local engines once, whatever its pull policy: they are the node's."""
+        policy, is_ready = self._policy, pod.status.state is SandboxState.READY
+        is_new = spec.image not in pod.looked_up and spec.image not in policy.fetched
+        return policy.is_local and is_ready and is_new and self._is_real(pod, spec) and has_engine()
+
+    def _queue(self, pod: ProcessPod, name: str, logins: Sequence[str] | None) -> None:
+        pod.pulls[name] = ImageStatus(ImageState.PULLING)
+        self._waiting.append((pod, name, logins))
+        self._asked.set()
 
     def give_up(self, pod: ProcessPod) -> None:
         """Cancel a stopped pod's current pull, so that it does not block other pulls."""
@@ -75,9 +102,7 @@ class Pulls:
     def begin(self, pod: ProcessPod, spec: ImageSpec, logins: Sequence[str], now: float) -> None:
         """Queue an image pull, even if the image is present: its tag may have moved."""
         if self._is_real(pod, spec):
-            pod.pulls[spec.image] = ImageStatus(ImageState.PULLING)
-            self._waiting.append((pod, spec.image, logins))
-            self._asked.set()
+            self._queue(pod, spec.image, logins)
         elif self.status(pod, spec).state is not ImageState.PRESENT:
             pod.pulls[spec.image] = _failed(f'"{spec.image}" {_NO_IMAGES}', now)
 
@@ -95,9 +120,9 @@ class Pulls:
             self._waiting.popleft()
             changed(pod.config.pod_uid)
 
-    async def _pull(self, pod: ProcessPod, name: str, logins: Sequence[str]) -> None:
+    async def _pull(self, pod: ProcessPod, name: str, logins: Sequence[str] | None) -> None:
         given_up = threading.Event()
-        work = partial(pull, self._store, name, logins, given_up)
+        work = partial(self._fetch, pod, name, logins, given_up)
         try:
             with anyio.CancelScope() as self._pulling:
                 if pod.status.state is SandboxState.READY:
@@ -107,6 +132,18 @@ class Pulls:
         if pod.status.state is SandboxState.READY and (found := self._store.open(name)):
             pod.hold(name, found)
         pod.pulls.pop(name, None)
+
+    def _fetch(
+        self, pod: ProcessPod, name: str, logins: Sequence[str] | None, given_up: threading.Event
+    ) -> None:
+        if name in self._policy.fetched and pod.stored(name):
+            return
+        if not self._policy.is_local:
+            pull(self._store, name, logins or (), given_up)
+            return
+        fetch = Fetch(self._store, name, given_up)
+        if not fetch.from_engine() and logins is not None:
+            fetch.from_registry(logins)
 
 
 def _failed(text: str, now: float) -> ImageStatus:

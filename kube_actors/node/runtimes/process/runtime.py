@@ -19,7 +19,7 @@ from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.network import NodeNetwork
-from kube_actors.node.images import Catalogue, Image
+from kube_actors.node.images import Catalogue, Image, ImagePolicy
 from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.process.applets import link_applets
@@ -92,6 +92,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         isolation: str = "auto",
         handler: str = "process",
         network: NodeNetwork | None = None,
+        policy: ImagePolicy | None = None,
     ) -> None:
         super().__init__()
         self.root_dir = root_dir = root_dir.absolute()
@@ -101,7 +102,9 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         self._isolation = Isolation(isolation, inside, root_dir / "overlay-probe")
         self.catalogue = Catalogue().with_images(images or {})
         self._containers: dict[str, ProcessContainer] = {}
-        self._pulls = Pulls(self.catalogue, by_default=handler != "process")
+        policy = policy or ImagePolicy()
+        self._winners = self.catalogue if policy.entries_win else None
+        self._pulls = Pulls(self.catalogue, policy, by_default=handler != "process")
         self.list_images = self._pulls.held
         self._cgroups = find_parents()
         self._watch, self._stragglers = GroupWatch(), Stragglers()
@@ -189,7 +192,9 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         status = SandboxStatus.of(config, SandboxState.READY, now)
         status = evolve(status, enforces=self._enforces(oci))
         namespaces = PodNamespaces(launcher, config, network) if launcher else None
-        self._pods[config.pod_uid] = ProcessPod(config, status, namespaces, oci, self.root_dir)
+        self._pods[config.pod_uid] = ProcessPod(
+            config, status, namespaces, oci, self.root_dir, self._winners
+        )
         self._changed(config.pod_uid)
 
     def _enforces(self, oci: str | None) -> frozenset[str]:

@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors.host import is_real_root
 from kube_actors.node.images import Image, resolve_user
 from kube_actors.node.images.stock import (
     STOCK_DIRECTORY,
@@ -136,7 +137,7 @@ def _may_bind(port: int) -> bool:
     with suppress(OSError, ValueError):
         if port >= int(Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text("ascii")):
             return True
-    return os.geteuid() == 0
+    return is_real_root()
 
 
 def _mounts(

@@ -1,12 +1,14 @@
-"""The isolation and file system of a container in the process runtime, in three variants.
+"""The isolation and file system of a container in the process runtime, in four variants.
 
 ``MountedSandbox`` runs host programs in Linux namespaces with volumes at their real paths, and
 ``LinkedSandbox``, the fallback if the kernel denies namespaces, runs them in a directory with
 symbolic links to the volumes. Those two need neither root nor images, while ``BundleSandbox`` runs
-an OCI image with runc or crun. ``sandbox_prefix`` gives the first to a command without a node.
+an OCI image with runc or crun, and ``SingleUserSandbox`` one that those cannot run without root.
+``sandbox_prefix`` gives the first to a command without a node.
 """
 
-from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_program, oci_version
+from kube_actors.host.features import oci_program
+from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_version
 from kube_actors.node.runtimes.process.sandbox.commands import (
     covering_prefix,
     prefix_obstacle,
@@ -18,6 +20,7 @@ from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.sandbox.sandbox import ContainerSandbox
+from kube_actors.node.runtimes.process.sandbox.single_user import SingleUserSandbox
 from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 
 __all__ = [
@@ -31,6 +34,7 @@ __all__ = [
     "LinkedSandbox",
     "MountedSandbox",
     "PodNamespaces",
+    "SingleUserSandbox",
     "Volumes",
     "namespaces_unavailable",
     "oci_program",

@@ -6,7 +6,6 @@ process. It runs inside the namespaces that we create for the container, so noth
 
 import hashlib
 import os
-import shutil
 import subprocess
 import threading
 from collections.abc import Mapping, Sequence
@@ -17,17 +16,19 @@ from typing import Any
 
 import orjson
 
+from kube_actors.host import has_subordinate_ids, mapped_ranges
+from kube_actors.host.features import oci_program
 from kube_actors.node.env import valid_utf8
-from kube_actors.node.images import StoredImage
+from kube_actors.node.images import StoredImage, owned_root
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
-from kube_actors.node.runtimes.process.sandbox.volumes import Volumes, clean
+from kube_actors.node.runtimes.process.sandbox.volumes import Volumes, clean, declared_volumes
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
 from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS, User
 from kube_actors.serialization import remove_tree
 
 _WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
-_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _RUN = ("--log", "log", "--log-format", "json", "run", "--no-new-keyring")
 # Wait for the PID file: after a cancelled start, a container counts as running while it is still
 # being created.
@@ -37,13 +38,6 @@ _USUAL = (
     ("/dev/pts", "devpts", "devpts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620"),
     ("/sys", "bind", "/sys", "rbind"),
 )
-
-
-def oci_program(handler: str) -> str | None:
-    """Return the path of the OCI runtime for ``runc``, ``crun`` or ``oci`` (either), or None."""
-    path = f"{os.environ.get('PATH', os.defpath)}:{_PATH}"
-    found = (shutil.which(name, path=path) for name in _WITHOUT_CGROUPS if handler in (name, "oci"))
-    return next(filter(None, found), None)
 
 
 @cache
@@ -67,7 +61,7 @@ class BundleSandbox:
     Raises RuntimeRefused, OSError.
     """
 
-    env: Mapping[str, str] = {"PATH": _PATH}
+    env: Mapping[str, str] = {"PATH": DEFAULT_PATH}
 
     def __init__(
         self,
@@ -81,14 +75,16 @@ class BundleSandbox:
         self._command = [program, "--root", "state", _WITHOUT_CGROUPS[Path(program).name]]
         uid, gid, groups = image.user(config.security.user, config.security.group)
         self._rootless = "users" not in pod.launcher.can
-        if self._rootless and (uid, gid) != (0, 0):
-            text = (
-                "on a rootless node a container can run only as root: set runAsUser 0 and "
-                "runAsGroup 0"
-            )
-            raise RuntimeRefused("CreateContainerConfigError", text)
+        for kind, number in () if self._rootless else (("uid", uid), ("gid", gid)):
+            if not any(0 <= number - first < count for first, count in mapped_ranges(kind)):
+                text = f"the {kind.upper()} {number} is beyond this user's IDs in /etc/sub{kind}"
+                raise RuntimeRefused("CreateContainerError", text)
+        self._root, self._owners = image.root, ""
+        if has_subordinate_ids():
+            self._root, self._owners = owned_root(image)
         self.user = User.of(uid, gid, () if self._rootless else (*groups, *config.security.groups))
         self._volumes = Volumes(config, directory / "message", (pod.shared_memory,))
+        self._declared = declared_volumes(image, self._volumes)
         self.termination_message = self._volumes.termination_message
 
     def start(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> ProcessGroup:
@@ -101,7 +97,9 @@ class BundleSandbox:
         order = self._order(*_RUN, "--pid-file", "pid", "container")
         order |= {
             "bundle": str(self._directory),
-            "image": str(self._image.root),
+            "image": str(self._root),
+            "owners": self._owners,
+            "volumes": list(self._declared.values()),
             "mounts": self._volumes.order,
         }
         order |= {"map_user": (0, 0)} if self._rootless else {}
@@ -157,7 +155,7 @@ class BundleSandbox:
 
     def _order(self, *arguments: str) -> dict[str, Any]:
         argv = [*self._command, *arguments]
-        return {"argv": argv, "env": {"PATH": _PATH}, "directory": str(self._directory)}
+        return {"argv": argv, "env": {"PATH": DEFAULT_PATH}, "directory": str(self._directory)}
 
     def _process(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> dict[str, Any]:
         asked, user = self._config.security, self.user
@@ -191,6 +189,11 @@ class BundleSandbox:
             )
             for number, (path, each) in enumerate(self._volumes.mounts.items())
         )
+        declared = (
+            (path, "bind", f"{self._directory}/rootfs{inside}", "bind")
+            for path, inside in self._declared.items()
+        )
+        by_depth = sorted((*declared, *volumes), key=lambda mount: mount[0].count("/"))
         alone = self._pod.is_alone(self._config)
         own = ("mount", "uts", *("pid",) * alone)
         processes = (
@@ -211,7 +214,7 @@ class BundleSandbox:
             "hostname": self._pod.hostname,
             "mounts": [
                 {"destination": path, "type": kind, "source": source, "options": options.split(",")}
-                for path, kind, source, options in (processes, *_USUAL, *volumes)
+                for path, kind, source, options in (processes, *_USUAL, *by_depth)
             ],
             "linux": linux,
         }

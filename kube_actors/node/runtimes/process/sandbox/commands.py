@@ -72,7 +72,11 @@ def covering_prefix(covers: Mapping[str, str]) -> list[str]:
 @cache
 def sandbox_obstacle() -> str:
     """Say why ``sandbox_prefix`` cannot work here, or return "". The first call tries it."""
-    return prefix_obstacle(sandbox_prefix()) if sys.platform == "linux" else "it needs Linux"
+    from kube_actors.host.features import NAMESPACES
+
+    if sys.platform != "linux" or (obstacle := prefix_obstacle(sandbox_prefix())):
+        return NAMESPACES.obstacle() or obstacle
+    return ""
 
 
 def prefix_obstacle(prefix: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 
+from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 
 ISOLATIONS = ("auto", "none")
@@ -33,16 +34,14 @@ _LAYER_PROBLEMS = {
 }
 
 
-@cache
 def namespaces_unavailable() -> str | None:
     """Return why process pods cannot have their own mount and PID namespaces, or None if they can.
 
     The first call blocks while it starts one small process.
     """
-    if sys.platform != "linux":
-        return "namespaces need Linux"
-    launcher = Launcher()
-    return launcher.probe() or (None if "pid" in launcher.can else _NO_PID_NAMESPACE)
+    from kube_actors.host.features import NAMESPACES
+
+    return NAMESPACES.obstacle() or None
 
 
 @cache
@@ -74,7 +73,9 @@ class Isolation:
         if self.launcher is not None and not self.launcher.running:
             refused = await self.launcher.open()
             if refused and not self._proven:
-                self.refused, self.launcher = refused, None
+                self.launcher = None
+                lacking = await run_in_thread(namespaces_unavailable)
+                self.refused = lacking or refused
             self._proven = not self.refused
             if not (refused and self._proven) and _SIGNALS in (text := self.shortcoming()):
                 _warn_once(text)

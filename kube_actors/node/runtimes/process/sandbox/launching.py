@@ -83,17 +83,6 @@ class Launcher:
                 raise
             return self._read_greeting(orders)
 
-    def probe(self) -> str:
-        """Start and stop the launcher, blocking; return why it cannot work here, or ""."""
-        try:
-            orders = self._start()
-            orders.settimeout(_ANSWER_S_MAX)
-            return self._read_greeting(orders)
-        except OSError as error:
-            return str(error)
-        finally:
-            self.close()
-
     @property
     def layer(self) -> str:
         """Where writable layers are kept: ``disk-layer``, ``memory-layer``, or "" for nowhere."""

@@ -1,10 +1,15 @@
 """The full set of mounts for one container run, including its termination log."""
 
+import os
 from collections.abc import Iterable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kube_actors.node.confinement import parts_below, read_some
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused, refused_as
+
+if TYPE_CHECKING:
+    from kube_actors.node.images import StoredImage
 
 MESSAGE_BYTES_MAX = 4096
 
@@ -50,6 +55,20 @@ class Volumes:
         except OSError:
             return ""
         return found.decode("utf-8", "replace")
+
+
+def declared_volumes(image: "StoredImage", volumes: Volumes) -> dict[str, str]:
+    """Return the image's ``VOLUME`` paths that the pod does not mount, each without its links.
+
+    As in containerd, each stays writable, and hides what a mount above it has there.
+    """
+    paths = {"/" + os.path.normpath(f"/{path}").lstrip("/") for path in image.volumes}
+    found = {path: image.find(path) for path in sorted(paths - {"/", *volumes.mounts})}
+    return {
+        path: f"/{place.relative_to(image.root)}"
+        for path, place in found.items()
+        if place != image.root and not place.is_file()
+    }
 
 
 def clean(path: str) -> str:

@@ -1,5 +1,6 @@
 """Builds a container's root file system in its new process, before exec."""
 
+import marshal
 import os
 import stat
 from typing import Any
@@ -43,6 +44,10 @@ def build_container_root(order: dict[str, Any]) -> WritableLayer:
     names = _DEVICES if order["own_terminals"] else (*_DEVICES, "ptmx", "pts")
     devices = filter(os.path.exists, (f"/dev/{name}" for name in names))
     own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
+    if "image" in order:
+        _mount_image(order["image"], root, [*order["volumes"].values()])
+        mounts += [(path, clone_tree(root + inside)) for path, inside in order["volumes"].items()]
+        mounts.sort(key=lambda each: each[0].count("/"))
     mount(root, root, "", MS_BIND)
     layer.add([(path, root + path) for path in order["host"]])
     for number, (path, tree) in enumerate(mounts):
@@ -54,7 +59,7 @@ def build_container_root(order: dict[str, Any]) -> WritableLayer:
     # for every CPU.
     mount(root, "/", "", MS_MOVE)
     os.chroot(".")
-    os.mkdir("/dev")
+    os.makedirs("/dev", exist_ok=True)
     mount("tmpfs", "/dev", "tmpfs", MS_NOSUID, _DEV_OPTIONS)
     for path, tree in own:
         _make(path, _is_directory(tree))
@@ -109,26 +114,45 @@ def _guard(order: dict[str, Any]) -> None:
 
 def mount_bundle(order: dict[str, Any]) -> None:
     """Mount the root file system and the volumes that an OCI bundle refers to."""
-    bundle, image = order["bundle"], order["image"]
+    bundle = order["bundle"]
     mounts = _volumes(order, bundle)
     _own_processes(order)
     for number, (_, tree) in enumerate(mounts):
         _attach(tree, f"{bundle}/mounts/{number}")
-    os.chdir(bundle)
-    for name in ("rootfs", "upper", "work"):
-        os.mkdir(name)
-    try:
-        layers = f"lowerdir={image.translate(ESCAPES)},upperdir=upper,workdir=work"
-        # "volatile" skips fsync: the container's writes are discarded when it is removed.
-        mount("overlay", "rootfs", "overlay", 0, f"{layers},userxattr,volatile")
-    except OSError:
-        if os.spawnlp(os.P_WAIT, "cp", "cp", "-a", "--reflink=auto", f"{image}/.", "rootfs"):
-            raise Refused(0, "the image can be neither overlaid nor copied") from None
+    os.mkdir(root := f"{bundle}/rootfs")
+    _mount_image(order["image"], root, order["volumes"])
+    if order["owners"]:
+        _give_directories(root, order["owners"])
     # The node manages cgroups itself, since a killed OCI runtime would leak them. Hide the v2
     # hierarchy, because crun rejects a machine that has both versions.
     if os.path.ismount("/sys/fs/cgroup/unified"):
         mount("tmpfs", "/sys/fs/cgroup/unified", "tmpfs", MS_RDONLY)
     move_tree(clone_tree("/sys", True), "/sys")
+
+
+def _mount_image(image: str, root: str, volumes: list[str]) -> None:
+    """Put a writable view of an image at ``root``, with the directories of its ``volumes``."""
+    os.chdir(os.path.dirname(root))
+    for name in ("upper", "work"):
+        os.mkdir(name)
+    try:
+        layers = f"lowerdir={image.translate(ESCAPES)},upperdir=upper,workdir=work"
+        # "volatile" skips fsync: the container's writes are discarded when it is removed.
+        mount("overlay", root, "overlay", 0, f"{layers},userxattr,volatile")
+    except OSError:
+        if os.spawnlp(os.P_WAIT, "cp", "cp", "-a", "--reflink=auto", f"{image}/.", root):
+            raise Refused(0, "the image can be neither overlaid nor copied") from None
+    for path in volumes:
+        os.makedirs(root + path, exist_ok=True)
+
+
+def _give_directories(root: str, listing: str) -> None:
+    with open(listing, "rb") as file:
+        for path, uid, gid in marshal.load(file):
+            try:
+                os.chown(os.path.join(os.fsencode(root), path), uid, gid, follow_symlinks=False)
+            except OSError:
+                continue  # The owner is beyond the subordinate IDs.
 
 
 def _volumes(order: dict[str, Any], aside: str) -> list[tuple[str, int]]:

@@ -1,0 +1,41 @@
+"""What this machine lets an ordinary process do, found out by trying it.
+
+Each ``Feature`` is tried once, in a small process of its own, when it is first asked about. A lack
+has a reason and the command that mends it. ``kube-actors doctor`` prints them all.
+"""
+
+from kube_actors.host.features.feature import Feature, Lack, find_program
+from kube_actors.host.features.namespaces import (
+    NAMESPACES,
+    NETWORK_NAMESPACES,
+    NETWORK_TOOLS,
+    NFTABLES,
+    SUBORDINATE_IDS,
+    missing_packages,
+)
+from kube_actors.host.features.table import (
+    FEATURES,
+    LOOP_DEVICES,
+    OCI_RUNTIME,
+    PTRACE,
+    oci_program,
+    open_loop_device,
+)
+
+__all__ = [
+    "FEATURES",
+    "LOOP_DEVICES",
+    "NAMESPACES",
+    "NETWORK_NAMESPACES",
+    "NETWORK_TOOLS",
+    "NFTABLES",
+    "OCI_RUNTIME",
+    "PTRACE",
+    "SUBORDINATE_IDS",
+    "Feature",
+    "Lack",
+    "find_program",
+    "missing_packages",
+    "oci_program",
+    "open_loop_device",
+]

@@ -1,0 +1,107 @@
+"""Moves a command's process into a user namespace with subordinate IDs, as rootless Podman does.
+
+The whole process enters it, because the tracer of skipped time must be in the pods' namespace, and
+cannot trace a process outside its own. So this is for commands, and never for an embedded cluster.
+"""
+
+import atexit
+import ctypes
+import os
+import select
+import signal
+import socket
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Final
+
+from kube_actors.host import outside
+from kube_actors.host.features import SUBORDINATE_IDS
+from kube_actors.host.user_ids import has_other_ids, map_subordinate_ids
+
+_CLONE_NEWUSER: Final = 1 << 28
+_DYING_S: Final = 1.0
+"""Lets the pods of a killed process end."""
+_AS_USER: Final = """
+import ctypes, os, signal, sys
+if not ctypes.CDLL(None).unshare(1 << 28):
+    for name, text in zip(("setgroups", "uid_map", "gid_map"), sys.argv[1:4]):
+        with open("/proc/self/" + name, "w") as file: file.write(text)
+signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+os.execv(sys.argv[4], sys.argv[4:])
+"""
+_real_ids: Final[list[int]] = []
+
+
+def enter_user_namespace(clean_up: Callable[[], object]) -> str:
+    """Become root of a namespace with this user's subordinate IDs. Returns why not, or "".
+
+    If this process is killed, ``clean_up`` runs in that namespace, where it can still delete the
+    files of those IDs. Raises OSError if the namespace was entered, and cannot be used.
+    """
+    if has_other_ids():
+        return ""
+    if obstacle := SUBORDINATE_IDS.obstacle():
+        return obstacle
+    if len(os.listdir("/proc/self/task")) > 1:
+        return "a process with threads cannot enter a user namespace"
+    ids, pid = [os.geteuid(), os.getegid()], os.getpid()
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    if not os.fork():
+        try:
+            _keep_only(theirs.fileno())
+            if theirs.recv(1):
+                theirs.send(f"+{map_subordinate_ids(pid)}".encode())
+                outside.serve(theirs)
+        finally:
+            os._exit(0)
+    theirs.close()
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWUSER):
+        ours.close()
+        return f"unshare: {os.strerror(ctypes.get_errno())}"
+    ours.send(b"!")
+    if (answer := ours.recv(4096).decode()) != "+":
+        raise OSError(f"subordinate IDs cannot be mapped: {answer[1:] or 'the helper has ended'}")
+    _real_ids[:] = ids
+    outside.use_agent(ours)
+    _clean_up_after_kill(clean_up)
+    return ""
+
+
+def as_real_user(argv: Sequence[str]) -> list[str]:
+    """Wrap a command line that must stay in the namespace, so that it sees the user's own IDs."""
+    if not _real_ids:
+        return list(argv)
+    maps = (f"{number} 0 1" for number in _real_ids)
+    return [sys.executable, "-I", "-S", "-c", _AS_USER, "deny", *maps, *argv]
+
+
+def _keep_only(kept: int) -> None:
+    """Let go of all other descriptors, so that no pipe's reader waits for this process."""
+    null = os.open(os.devnull, os.O_RDWR)
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        if descriptor not in (kept, null):
+            # Not closed: Python objects still own these numbers.
+            os.dup2(null, descriptor, inheritable=descriptor <= 2)
+
+
+def _clean_up_after_kill(clean_up: Callable[[], object]) -> None:
+    heard, told = os.pipe()
+    if not os.fork():
+        try:
+            signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+            os.setsid()
+            _keep_only(heard)
+            if not os.read(heard, 1):
+                select.select([], [], [], _DYING_S)
+                clean_up()
+        finally:
+            os._exit(0)
+    os.close(heard)
+
+    def dismiss(owner: int) -> None:
+        if os.getpid() == owner:
+            with suppress(OSError):
+                os.write(told, b"!")
+
+    atexit.register(dismiss, os.getpid())

@@ -1,0 +1,143 @@
+"""Loads images from the archives and directories that builders write."""
+
+import bz2
+import hashlib
+import lzma
+import os
+import shutil
+import tarfile
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from functools import partial
+from io import BufferedReader, BytesIO
+from itertools import filterfalse
+from pathlib import Path
+from typing import IO, Any
+
+import orjson
+
+from kube_actors.api import names as spelling
+from kube_actors.node.images.catalogue import full_name
+from kube_actors.node.images.layers import BadImage, within
+from kube_actors.node.images.manifests import candidates, digest_in, read_document, take
+from kube_actors.node.images.platforms import ARCHITECTURE
+from kube_actors.node.images.store import ImageStore, inflating, refusing
+
+_NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+_DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {b"BZh": bz2.open, b"\xfd7z": lzma.open}
+_NO_IMAGE = (
+    "it has neither manifest.json nor index.json: give what `docker save` writes, "
+    "not `docker export`"
+)
+_Json = Mapping[str, Any]
+
+
+def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[str]:
+    """Load images from an OCI layout or a ``docker save`` archive: a directory, file or pipe.
+
+    Returns their names; ``name`` overrides the names in the file. Raises BadImage.
+    """
+    with refusing(), ExitStack() as stack:
+        if isinstance(source, Path) and source.is_dir():
+            root = source
+            parts = _Parts(lambda p: within(root, p).exists(), lambda p: within(root, p).open("rb"))
+            return _load(store, parts, name, "")
+        stream: Any = stack.enter_context(source.open("rb")) if isinstance(source, Path) else source
+        stream = stream if hasattr(stream, "peek") else BufferedReader(stream)
+        if not (magic := stream.peek(3)[:3]):
+            raise BadImage("it is empty")
+        decompress = _DECOMPRESSORS.get(magic)
+        plain = stack.enter_context(decompress(stream) if decompress else inflating(stream))
+        if plain is not stream or not stream.seekable():
+            # The parts are read in another order than they are stored in.
+            try:
+                shutil.copyfileobj(plain, plain := stack.enter_context(store.spool()))
+            except lzma.LZMAError as error:
+                raise BadImage(str(error)) from None
+            plain.seek(0)
+        return load_tar(store, plain, name)
+
+
+def load_tar(store: ImageStore, file: IO[bytes], name: str, source_id: str = "") -> list[str]:
+    """Load an uncompressed archive. With ``source_id``, it is a copy that can be made again."""
+    try:
+        archive = tarfile.open(fileobj=file, mode="r:")  # noqa: SIM115
+    except tarfile.ReadError:
+        raise BadImage("it is no tar archive: give what `docker save` writes") from None
+    with archive:
+        members = {os.path.normpath(each.name).lstrip("/"): each for each in archive}
+        parts = _Parts(members.__contains__, lambda path: archive.extractfile(members[path]))
+        return _load(store, parts, name, source_id)
+
+
+class _Parts:
+    """The files of an archive or a directory."""
+
+    def __init__(self, has: Callable[[str], bool], open_file: Callable[[str], Any]) -> None:
+        self.has, self._open = has, open_file
+
+    def fetch(self, _: str, reference: str) -> Any:
+        """Open a file by its name, or by its digest under any of the names that builders use."""
+        hexadecimal = reference.removeprefix("sha256:")
+        for path in (os.path.normpath(reference), f"blobs/sha256/{hexadecimal}", hexadecimal):
+            if self.has(path):
+                return self._open(path)
+        raise BadImage(f"it is incomplete: {reference[:200]} is missing")
+
+    def read(self, name: str) -> bytes:
+        return read_document(self.fetch, "", name)
+
+
+def _load(store: ImageStore, parts: _Parts, name: str, source_id: str) -> list[str]:
+    add = partial(take, store, pulled=bool(source_id), source_id=source_id)
+    listing = orjson.loads(parts.read("manifest.json")) if parts.has("manifest.json") else None
+    if isinstance(listing, dict):  # The directories of Skopeo and Podman have one manifest.
+        document = parts.read("manifest.json")
+        digest = f"sha256:{hashlib.sha256(document).hexdigest()}"
+
+        def fetch(kind: str, reference: str) -> Any:
+            return BytesIO(document) if reference == digest else parts.fetch(kind, reference)
+
+        add(names := _names([name] if name else ()), digest, fetch)
+        return names
+    is_named = name or all(each.get("RepoTags") for each in listing or ())
+    if listing and (is_named or not parts.has("index.json")):
+        loaded = []
+        for each in listing:
+            loaded += (names := _names([name] if name else each.get("RepoTags") or ()))
+            layers = [partial(parts.fetch, "", layer) for layer in each["Layers"]]
+            config = parts.read(each["Config"])
+            store.add(names, config, layers, pulled=bool(source_id), manifest_digest=source_id)
+        return loaded
+    if not parts.has("index.json"):
+        raise BadImage(_NO_IMAGE)
+    by_name = _index_entries(orjson.loads(parts.read("index.json"))["manifests"], name)
+    for found, entries in by_name.items():
+        # Entries with the same name are either platforms, or versions with the newest last.
+        suitable = candidates(entries[::-1]) if len(entries) > 1 else entries
+        if not suitable:
+            raise BadImage(f"{found} has no image for linux/{ARCHITECTURE}")
+        add([found], digest_in(suitable[0]), parts.fetch)
+    return list(by_name)
+
+
+def _index_entries(entries: Sequence[_Json], name: str) -> dict[str, list[_Json]]:
+    by_name: dict[str, list[_Json]] = {}
+    for each in entries:
+        annotations = each.get("annotations", {})
+        # Ignore a bare tag: it has no meaning outside its layout.
+        said = [n for n in map(annotations.get, _NAMED_BY) if n and ":" in n]
+        is_attestation = (each.get("platform") or {}).get("os") == "unknown"
+        if not (is_attestation or "io.containerd.manifest.subject" in annotations):
+            by_name.setdefault(_names([name] if name else said[:1])[0], []).append(each)
+    return by_name
+
+
+def _names(given: Sequence[str]) -> list[str]:
+    if not given:
+        raise BadImage(
+            "the image has no name that a pod could refer to: give it one, as in --name app:1"
+        )
+    for wrong in filterfalse(spelling.is_image, given):
+        raise BadImage(f"{wrong[:200]!r} is not a valid image reference, such as --name app:1")
+    return list(map(full_name, given))

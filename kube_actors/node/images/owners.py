@@ -1,0 +1,57 @@
+"""A second root of an image, in which files have their owners, for a user with subordinate IDs.
+
+Only a directory's owner decides whether its entries can be deleted. So all directories stay the
+user's, and each container gives them away in its own writable layer.
+"""
+
+import hashlib
+import marshal
+import os
+from contextlib import suppress
+from pathlib import Path
+
+import orjson
+
+from kube_actors.node.images.layers import Allowance, Owners, lay
+from kube_actors.node.images.store import StoredImage, refusing
+from kube_actors.serialization import remove_tree
+
+with suppress(ImportError):  # Only real pods use images, and they need Linux.
+    import fcntl
+
+_DIRECTORIES = "directories"
+
+
+def owned_root(image: StoredImage) -> tuple[Path, str]:
+    """Return that root, and a ``marshal`` file with its directories' paths, UIDs and GIDs.
+
+    It is built at the first call for this mapping of IDs. Raises BadImage.
+    """
+    maps = b"".join(Path(f"/proc/self/{kind}_map").read_bytes() for kind in ("uid", "gid"))
+    place = image.root.with_name(f"owned-{hashlib.sha256(maps).hexdigest()[:12]}")
+    if not place.exists():
+        with refusing(), place.with_suffix(".lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not place.exists():
+                _build(image.root.parent, place.with_suffix(".new"))
+                place.with_suffix(".new").rename(place)
+    return place / "root", str(place / _DIRECTORIES)
+
+
+def _build(image: Path, place: Path) -> None:
+    remove_tree(place)
+    (root := place / "root").mkdir(parents=True)
+    root.chmod(0o755)
+    owners: Owners = {}
+    for digest in (
+        orjson.loads((image / "config.json").read_bytes())["rootfs"].get("diff_ids") or ()
+    ):
+        lay(image / "layers" / digest.removeprefix("sha256:"), root, Allowance(), owners)
+    real = root.resolve()
+    kept = [
+        (os.fsencode(path.relative_to(root)), *owner)
+        for path, owner in owners.items()
+        # A later layer may have removed it, or put a link in its way.
+        if any(owner) and path.is_dir() and path.resolve() == real / path.relative_to(root)
+    ]
+    (place / _DIRECTORIES).write_bytes(marshal.dumps(kept, 2))

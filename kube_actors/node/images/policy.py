@@ -1,0 +1,22 @@
+"""How a node gets real images."""
+
+from kube_actors._base.frozen import frozen
+
+IMAGE_RUNTIMES = ("oci", "runc", "crun")
+"""The runtimes whose nodes run real images from the store."""
+
+
+@frozen
+class ImagePolicy:
+    """The choices of a cluster whose nodes run real images.
+
+    Attributes:
+        is_local: Pods get the images of the user's Docker or Podman, and that user's logins.
+        fetched: The images that were fetched before the start. No pull policy fetches them again.
+        entries_win: A catalogue entry stands for its image even if that is stored, or a container
+            has a command.
+    """
+
+    is_local: bool = False
+    fetched: frozenset[str] = frozenset()
+    entries_win: bool = False

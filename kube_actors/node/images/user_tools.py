@@ -1,0 +1,64 @@
+"""Runs the user's Docker, Podman and credential helpers: as that user, on the machine's clock."""
+
+import os
+import select
+import shutil
+import tempfile
+from collections.abc import Callable, Sequence
+from io import BytesIO
+
+from kube_actors.host import real_time_only, start_outside
+from kube_actors.node.images.layers import BadImage
+
+_PIECE = 1 << 20
+
+
+class ToolFailed(BadImage):
+    """A program is missing, has failed, or was silent for too long."""
+
+
+def run_tool(
+    argv: Sequence[str], silence_s: float, write: Callable[[bytes], object], stdin: bytes = b""
+) -> None:
+    """Hand a program's output to ``write``. It is killed after ``silence_s`` without any."""
+    if not shutil.which(argv[0]):
+        raise ToolFailed(f"{argv[0]} is not on the PATH")
+    with real_time_only(), tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as errors:
+        given.write(stdin)
+        given.seek(0)
+        heard, told = os.pipe()
+        with open(heard, "rb", buffering=0) as output:
+            with open(told, "wb"):
+                child = start_outside(argv, os.environ, (given.fileno(), told, errors.fileno()))
+            with child:
+                try:
+                    last = _copy(output.fileno(), silence_s, write)
+                except BaseException:
+                    child.kill()
+                    raise
+                if last is None:
+                    child.kill()
+                    raise ToolFailed(f"{argv[0]} did not answer within {silence_s:.0f} s")
+                if child.wait():
+                    errors.seek(0)
+                    # A credential helper prints its error on stdout.
+                    text = (errors.read(4096) or last[:200]).decode(errors="replace").strip()
+                    raise ToolFailed(f"{argv[0]} failed: {' '.join(text.split())[-300:]}")
+
+
+def _copy(descriptor: int, silence_s: float, write: Callable[[bytes], object]) -> bytes | None:
+    """Copy to the end, and return the last piece; None after a silence."""
+    waiting, last = select.poll(), b""
+    waiting.register(descriptor, select.POLLIN)
+    while waiting.poll(silence_s * 1000):
+        if not (piece := os.read(descriptor, _PIECE)):
+            return last
+        write(last := piece)
+    return None
+
+
+def tool_output(argv: Sequence[str], silence_s: float, stdin: bytes = b"") -> bytes:
+    """Return a program's output. Raises ToolFailed."""
+    output = BytesIO()
+    run_tool(argv, silence_s, output.write, stdin)
+    return output.getvalue()
