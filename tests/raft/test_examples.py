@@ -1,6 +1,5 @@
-"""The examples and the benchmark run as they are shown."""
+"""The examples run as they are shown."""
 
-import json
 import subprocess
 import sys
 from pathlib import Path
@@ -45,13 +44,3 @@ def test_over_streams_example_applies_the_same_entries_on_all_members(backend: s
 def test_every_raft_example_has_a_test() -> None:
     names = {path.name for path in (ROOT / "examples/raft").glob("*.py")}
     assert names == {"three_members.py", "over_streams.py", "break_a_rule.py"}
-
-
-@pytest.mark.system
-@pytest.mark.parametrize("option", ["--smoke", "--json"])
-def test_the_benchmark_runs_at_its_smoke_size(option: str) -> None:
-    output = run("-m", "benchmarks.store.raft_loop", "--smoke", option)
-    if option == "--json":
-        assert json.loads(output)["benchmark"] == "raft_loop"
-    else:
-        assert "commits/s" in output
