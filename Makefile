@@ -14,7 +14,7 @@ PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # Otherwise each pytest that a test starts compiles its plugins and test files again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo wheel lowest platforms test programs test-system lint types layers docs bench-smoke bench soak check clean setup
+.PHONY: demo wheel lowest platforms test programs test-system system-pytest lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -43,7 +43,10 @@ test: $(COMPILED)
 programs: $(STAMP)
 	.ci/programs $(VENV)
 
-test-system: $(COMPILED) programs
+# Without ARGS, also the tutorials.
+test-system: system-pytest $(if $(ARGS),,wheel)
+
+system-pytest: $(COMPILED) programs
 	$(PYTEST) -m "system and not soak" $(ARGS)
 
 wheel: programs

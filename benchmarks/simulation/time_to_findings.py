@@ -1,12 +1,13 @@
 """CPU time until the default ``chaos run`` has printed the three bugs of examples/orders.
 
-    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY]
+    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY | --images]
 
 The time is that of the command and of all its processes, pods and tracer included. A bug counts as
 printed with the first finding that only it explains: writes that are lost when PostgreSQL alone is
 hit, writes that are lost when the worker alone is hit, and writes that are applied twice.
 With --against, another checkout makes its default campaign at the same time, so that both meet the
-same load. It exits with 1 if a bug is not found.
+same load. With --images, the crashes are tried with the example's real images, which must be built,
+beside its catalogue. It exits with 1 if a bug is not found.
 """
 
 import argparse
@@ -22,8 +23,17 @@ from benchmarks.harness.report import Row, publish
 from kube_actors.host import skipping_obstacle
 
 ROOT = Path(__file__).parents[2]
-COMMAND = "chaos run -f deploy/ --images images.yaml --requests requests.yaml"
-SMOKE_FLAGS = ["--masters=1", "--nodes=1", "--fault=container-exit", "--sweep-only", "--time=1s"]
+COMMAND = "chaos run -f deploy/ --requests requests.yaml"
+CATALOGUE, IMAGES = "--images=images.yaml", "--runtime=oci"
+CRASHES = ["--sweep-only", "--fault=container-exit", "--repeats=0"]
+SMOKE_FLAGS = [
+    CATALOGUE,
+    "--masters=1",
+    "--nodes=1",
+    "--fault=container-exit",
+    "--sweep-only",
+    "--time=1s",
+]
 BUGS = {
     "unlogged tables": re.compile(r"pod/default/postgres.*: FAILED\n.*lost-writes", re.DOTALL),
     "early acknowledgement": re.compile(r"pod/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
@@ -75,9 +85,25 @@ def campaign(checkout: Path, flags: list[str]) -> dict[str, float]:
     return found
 
 
+def compare_images() -> list[Row]:
+    """Return the CPU time of the same crashes with real images, and with the catalogue."""
+    with ThreadPoolExecutor() as pool:
+        both = pool.map(lambda pods: campaign(ROOT, [pods, *CRASHES]), (IMAGES, CATALOGUE))
+        images, catalogue = both
+    if missed := BUGS.keys() - (images.keys() & catalogue.keys()):
+        sys.exit(f"not found: {', '.join(sorted(missed))}")
+    images_s, catalogue_s = images["whole campaign"], catalogue["whole campaign"]
+    return [
+        Row("with images", images_s, "CPU s"),
+        Row("with the catalogue", catalogue_s, "CPU s"),
+        Row("ratio", images_s / catalogue_s, "×"),
+    ]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--against", type=Path, metavar="DIRECTORY")
+    parser.add_argument("--images", action="store_true")
     parser.add_argument("--smoke", action="store_true", help="only the first fault")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
@@ -87,9 +113,12 @@ def main() -> None:
         rows = [Row(name, cpu_s, "CPU s") for name, cpu_s in campaign(ROOT, SMOKE_FLAGS).items()]
         publish("simulation_time_to_findings", "one fault", rows, as_json=given.json)
         return
+    if given.images:
+        publish("simulation_time_to_findings", "crashes", compare_images(), as_json=given.json)
+        return
     checkouts = [ROOT, *([given.against.absolute()] if given.against else [])]
     with ThreadPoolExecutor() as pool:
-        ours, *others = pool.map(lambda checkout: campaign(checkout, []), checkouts)
+        ours, *others = pool.map(lambda checkout: campaign(checkout, [CATALOGUE]), checkouts)
     if missed := BUGS.keys() - ours.keys():
         sys.exit(f"not found: {', '.join(sorted(missed))}")
     ours["all three bugs"] = max(ours[name] for name in BUGS)

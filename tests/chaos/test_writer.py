@@ -209,3 +209,16 @@ def test_a_replica_that_is_late_at_first_is_neither_left_out_nor_a_standby(is_fo
         ("", None),
         ("copy-0", None),
     ]
+
+
+@pytest.mark.anyio
+async def test_writes_are_acknowledged_just_before_each_crash():
+    class Client:
+        async def write(self, value):
+            await anyio.sleep(0.005)
+            times_s.append(anyio.current_time() - began_s)
+
+    times_s, began_s = [], anyio.current_time()
+    await Writer(None, Client(), "", lambda: anyio.current_time() - began_s).write_until([9, 2])
+    assert all(any(0 < at_s - each < 0.02 for each in times_s) for at_s in (2, 9))
+    assert len(times_s) < 30

@@ -92,6 +92,7 @@ class Terminal:
         self._env = {**os.environ, "PATH": os.pathsep.join(path), "KUBECONFIG": str(kubeconfig)}
         self._env |= {"KUBECACHEDIR": str(directory / "cache"), "PYTHONUNBUFFERED": "1"}
         self._state = ""
+        self._prefix: list[str] = []
         self._starting: list[tuple[subprocess.Popen[bytes], Path]] = []
         self._servers = ExitStack()
         self._logs = 0
@@ -124,7 +125,7 @@ class Terminal:
         else:
             self._await_servers()
             done = subprocess.run(
-                ["bash", "-ec", self._state + command],
+                [*self._prefix, "bash", "-ec", self._state + command],
                 cwd=self._directory,
                 env=self._env,
                 stdin=subprocess.DEVNULL,
@@ -139,7 +140,7 @@ class Terminal:
 
     @contextmanager
     def _serving(self, command: str, log: Path) -> Iterator[subprocess.Popen[bytes]]:
-        argv = ["bash", "-ec", f"{self._state}exec {command}"]
+        argv = [*self._prefix, "bash", "-ec", f"{self._state}exec {command}"]
         with (
             log.open("wb") as out,
             subprocess.Popen(argv, cwd=self._directory, env=self._env, stdout=out, stderr=out) as p,

@@ -1,7 +1,8 @@
 """Follows the README and the tutorials in an environment that has only the wheel installed.
 
 ``.ci/installed`` runs it. Each page starts in an empty directory and without a cluster. It has
-kubectl, and the packages that its own ``pip install`` commands name.
+kubectl, and the packages that its own ``pip install`` commands name. Started as root, it runs all
+commands but those as an ordinary user.
 """
 
 import argparse
@@ -16,6 +17,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks
+from tests.ordinary_user import UID, as_user
 from tests.programs import INSTALL
 
 
@@ -25,15 +27,27 @@ class InstalledTerminal(Terminal):
     def __init__(self, directory: Path, blocks: list[Block], env: Path) -> None:
         path = [str(env / "bin"), "/usr/sbin", "/sbin", os.defpath]
         super().__init__(directory, blocks, Path(os.devnull), path)
-        self._python = str(env / "bin" / "python")
+        self._python, self._packages = str(env / "bin" / "python"), env / "lib"
+        if os.geteuid() == 0:
+            self._prefix = as_user(directory, is_offline=False)
+            self._give(*directory.iterdir())
+
+    def _give(self, *paths: Path) -> None:
+        """Let the user edit the page's files, and Python keep its byte code."""
+        for path in (*paths, *self._packages.glob("**/")) if self._prefix else ():
+            os.chown(path, UID, UID)
 
     def run(self, command: str, shown: list[str], code: int = 0) -> None:
-        if command.startswith("pip install "):
-            pip = [sys.executable, "-m", "pip", "--python", self._python, "install", "--no-compile"]
-            if "kube-actors" not in command:  # Other projects' packages may come the faster way.
-                pip = [*INSTALL, self._python]
-            command = command.replace("pip install", shlex.join(pip))
-        super().run(command, shown, code)
+        if not command.startswith("pip install "):
+            super().run(command, shown, code)
+            return
+        pip = [sys.executable, "-m", "pip", "--python", self._python, "install", "--no-compile"]
+        if "kube-actors" not in command:  # Other projects' packages may come the faster way.
+            pip = [*INSTALL, self._python]
+        prefix, self._prefix = self._prefix, []
+        super().run(command.replace("pip install", shlex.join(pip)), shown, code)
+        self._prefix = prefix
+        self._give()
 
 
 @contextmanager

@@ -239,7 +239,7 @@ def _wrong_writes(found: WrongWrites) -> str:
     text = "; ".join(describe(writes, fate) for writes, fate in fates if writes)
     if found.page_size:
         page = f"the read has exactly {found.page_size:,} values, as a full page would"
-        return f"{text}. This may be no loss: {page}. Read all pages, as --client can"
+        return f"{text}. This may be no loss: {page}. Read all pages, in a --client file"
     if found.were_read:
         text += f"; {found.were_read:,} of the lost had been read"
     if found.right:

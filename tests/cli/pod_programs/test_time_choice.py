@@ -68,7 +68,7 @@ def time_of(plan: chaos.Plan) -> str:
 @pytest.mark.parametrize(
     ("images", "flags", "lacks", "expected", "said"),
     [
-        ("nginx", "", "", "virtual loopback", "nginx: scripted; --skip-idle runs the stock entry"),
+        ("nginx", "", "", "virtual loopback", "nginx: scripted; --runtime oci runs the image"),
         ("py busybox other", "--images images.yaml", "", "virtual loopback", "time: virtual, be"),
         ("py nginx", "--images images.yaml", "", "skipped namespaces", "because nginx cannot run"),
         ("go", "--images images.yaml", "", "skipped namespaces", 'go: runs the entry "go", sleep'),

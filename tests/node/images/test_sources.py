@@ -1,0 +1,170 @@
+"""Images come from a local engine, the store or a registry, with the user's own login."""
+
+import base64
+import json
+from contextlib import closing
+
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.node.images import ARCHITECTURE, BadImage, Fetch, load
+from kube_actors.node.images.docker_login import own_logins
+from tests.node.images.mock_registry import Content
+from tests.node.real.archives import digest, layout, saved, tar
+
+ENGINE = """#!/bin/sh
+echo "$1" >> "$0.calls"
+[ "$1" != save ] || exec /bin/cat "$0.tar"
+[ ! -e "$0.json" ] || exec /bin/cat "$0.json"
+echo "Error: No such image: $4" >&2
+exit 1
+"""
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path, monkeypatch):
+    for name in ("DOCKER_CONFIG", "REGISTRY_AUTH_FILE", "XDG_RUNTIME_DIR", "XDG_CONFIG_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    return tmp_path
+
+
+def program(path, text):
+    path.write_text(text)
+    path.chmod(0o755)
+
+
+def build(home, engine, text, tag="shop:dev", year=2020, **said):
+    program(home / engine, ENGINE)
+    saved(home / f"{engine}.tar", layout("x:1", tar(("a", text))))
+    said = {"Id": digest(text), "RepoTags": [tag], "Architecture": ARCHITECTURE} | said
+    said["Created"] = f"{year}-01-01T00:00:00.123456789Z"
+    (home / f"{engine}.json").write_text(json.dumps([said]))
+
+
+def fetched(store, name="shop:dev", *, is_moving=False):
+    origin = Fetch(store, name).from_anywhere(is_moving=is_moving)
+    with closing(store.open(name)) as image:
+        return origin, image.find("a").read_bytes()
+
+
+def test_an_image_is_copied_again_only_when_it_has_changed(store, home):
+    build(home, "docker", b"1")
+    assert fetched(store) == ("copied from docker", b"1")
+    assert fetched(store) == ("from docker, unchanged", b"1")
+    build(home, "docker", b"2")
+    assert fetched(store) == ("copied from docker", b"2")
+    assert (home / "docker.calls").read_text().split().count("save") == 2
+
+
+@pytest.mark.parametrize(("year", "engine"), [(2019, "docker"), (2021, "podman")])
+def test_of_two_engines_the_one_with_the_newer_image_wins(store, home, year, engine):
+    build(home, "docker", b"docker")
+    build(home, "podman", b"podman", "localhost/shop:dev", year)
+    assert fetched(store) == (f"copied from {engine}", engine.encode())
+
+
+@pytest.mark.parametrize(
+    ("said", "problems"),
+    [
+        ({"tag": "quay.example/other/shop:dev"}, []),
+        ({"Architecture": "s390x"}, ["podman has it only for linux/s390x"]),
+    ],
+)
+def test_another_image_of_an_engine_is_not_taken(store, home, said, problems):
+    build(home, "podman", b"1", **said)
+    fetch = Fetch(store, "shop:dev")
+    assert (fetch.from_engine(), fetch.problems) == ("", problems)
+
+
+@pytest.mark.parametrize(("year", "text"), [(2020, b"loaded"), (2999, b"built")])
+def test_a_loaded_image_stays_until_an_engine_has_a_newer_one(store, home, year, text):
+    load(store, saved(home / "file", layout("shop:dev", tar(("a", b"loaded")))))
+    build(home, "docker", b"built", year=year)
+    assert fetched(store)[1] == text
+
+
+def test_a_pull_has_the_users_login_and_only_a_moving_tag_is_asked_for_again(store, home, serve):
+    (content := Content()).image(b"1")
+
+    def respond(request):
+        if request.headers["authorization"] == "Basic YW5uOnB3":
+            return content.respond(request)
+        return 401, {"WWW-Authenticate": "Basic"}, b""
+
+    server = serve(respond)
+    program(home / "docker", "#!/bin/sh\necho 'permission denied on the socket' >&2; exit 1")
+    name = f"{server.host}/app:1"
+    with pytest.raises(BadImage, match=r"401.*docker failed: permission denied on the socket"):
+        fetched(store, name)
+    configure(home, auths={server.host: {"auth": "YW5uOnB3"}})
+    shown = []
+    Fetch(store, name, meter=lambda *pair: shown.append(pair)).from_registry()
+    assert shown[-1][0] == shown[-1][1] > 0
+    content.image(b"2")
+    assert fetched(store, name) == ("from the image store", b"1")
+    assert fetched(store, name, is_moving=True) == (f"pulled from {server.host}", b"2")
+    server.handler = lambda request: (404, {}, b"")
+    assert "may be outdated" in fetched(store, name, is_moving=True)[0]
+
+
+def configure(home, path=".docker/config.json", **config):
+    (home / path).parent.mkdir(parents=True, exist_ok=True)
+    (home / path).write_text(json.dumps(config))
+
+
+HUB = "https://index.docker.io/v1/"
+HELPER = """#!/bin/sh
+read -r server
+case $server in
+  token.example) echo '{"Username": "<token>", "Secret": "t"}';;
+  none.example) echo 'credentials not found in native keychain'; exit 1;;
+  *) echo "{\\"Username\\": \\"${0##*-}\\", \\"Secret\\": \\"$server\\"}";;
+esac
+"""
+
+
+@pytest.mark.parametrize(
+    ("image", "config", "logins"),
+    [
+        ("nginx", {"auths": {HUB: {"auth": base64.b64encode(b"a:b:c").decode()}}}, ["a:b:c"]),
+        ("r.example/x", {"auths": {HUB: {"username": "a", "password": "b"}}}, []),
+        ("r.example/x", {"auths": {"r.example": {"auth": "MDo=", "identitytoken": "t"}}}, [":t"]),
+        ("nginx", {"auths": {HUB: {}}, "credsStore": "all"}, [f"all:{HUB}"]),
+        (
+            "r.example/x",
+            {"credsStore": "all", "credHelpers": {"r.example": "one"}},
+            ["one:r.example"],
+        ),
+        ("token.example/x", {"credsStore": "all"}, [":t"]),
+        ("none.example/x", {"credsStore": "all"}, []),
+    ],
+)
+@pytest.mark.parametrize("path", [".docker/config.json", ".config/containers/auth.json"])
+def test_logins_are_found_as_docker_finds_them(home, path, image, config, logins):
+    for name in ("all", "one"):
+        program(home / f"docker-credential-{name}", HELPER)
+    configure(home, path, **config)
+    assert own_logins(image) == (logins, [])
+
+
+@pytest.mark.parametrize(("text", "problem"), [("{", "line 1"), ('{"credsStore": "gone"}', "PATH")])
+def test_an_unusable_login_is_named(home, text, problem):
+    configure(home)
+    (home / ".docker/config.json").write_text(text)
+    logins, (found,) = own_logins("nginx")
+    assert (logins, "config.json" in found, problem in found) == ([], True, True)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "is_local"),
+    [
+        *(({"listen": each}, True) for each in (None, "127.0.0.1:0", "localhost:0", "[::1]:0")),
+        *(({"listen": each}, False) for each in ("0.0.0.0:0", "[::]:0", ":0", "host.example:0")),
+        ({"listen": "0.0.0.0:0", "local_images": True}, True),
+        ({"local_images": False}, False),
+    ],
+)
+def test_a_cluster_that_others_can_reach_lends_nothing_unasked(arguments, is_local):
+    assert Cluster(runtime="simulated", **arguments).config.image_policy.is_local == is_local
