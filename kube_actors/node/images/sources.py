@@ -40,6 +40,7 @@ class Fetch:
         if self._is_loaded() and store.named_s(name) > local.changed_s:
             return ""
         copy_local(store, name, local, self._copying)
+        store.set_private(name, is_private=True)
         return f"copied from {local.engine}"
 
     def _copying(self, done: int, total: int) -> None:
@@ -62,6 +63,7 @@ class Fetch:
             pull(store, name, [*logins, *own], self._given_up, self._meter)
         except BadImage as error:
             raise BadImage("; ".join((str(error), *self.problems, *problems))) from None
+        store.set_private(name, is_private=bool(own))
         host = repository_of(name)[0]
         is_same = before == store.manifest_digests(name)
         return f"from {host}, unchanged" if is_same else f"pulled from {host}"

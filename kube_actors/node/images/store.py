@@ -44,6 +44,8 @@ _LINKS_MAX = 16_000
 _FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
 _PULLED = "pulled"
 """Marker file of an image that was only pulled, never loaded; its mtime is the last use."""
+_PRIVATE = "private"
+"""Marker file of a pulled image that came from the user's engine, or with the user's own login."""
 _MANIFESTS = "manifests"
 """An image's subdirectory with one empty file per manifest digest that resolved to it."""
 _RTMIN, _RTMAX = 34, 64
@@ -138,6 +140,11 @@ class StoredImage:
         """True if it was only pulled, or copied from an engine, and never loaded from a file."""
         return self.root.with_name(_PULLED).exists()
 
+    @property
+    def is_private(self) -> bool:
+        """True if only clusters that may use the user's engines and logins may have it."""
+        return self.is_replaceable and self.root.with_name(_PRIVATE).exists()
+
     def find(self, path: str) -> Path:
         """Resolve a path in the image to a host path inside its root. Raises BadImage."""
         return within(self.root, path)
@@ -193,6 +200,13 @@ class ImageStore:
             with suppress(OSError):
                 return StoredImage(self._link(each).resolve())
         return None
+
+    def set_private(self, name: str, *, is_private: bool) -> None:
+        """Note how an image was last fetched. Raises BadImage."""
+        if image := self.open(name):
+            with refusing(), closing(image):
+                mark = image.root.with_name(_PRIVATE)
+                mark.touch() if is_private else mark.unlink(missing_ok=True)
 
     def named_s(self, name: str) -> float:
         """Return when an image got this name, or 0."""

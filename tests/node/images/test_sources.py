@@ -3,12 +3,16 @@
 import base64
 import json
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.node.images import ARCHITECTURE, BadImage, Fetch, load
+from kube_actors.node.images import ARCHITECTURE, BadImage, Catalogue, Fetch, ImagePolicy, load
 from kube_actors.node.images.docker_login import own_logins
+from kube_actors.node.runtimes import ImageSpec, ImageState
+from kube_actors.node.runtimes.process.pod import ProcessPod
+from kube_actors.node.runtimes.process.pulls import Pulls
 from tests.node.images.mock_registry import Content
 from tests.node.real.archives import digest, layout, saved, tar
 
@@ -168,3 +172,14 @@ def test_an_unusable_login_is_named(home, text, problem):
 )
 def test_a_cluster_that_others_can_reach_lends_nothing_unasked(arguments, is_local):
     assert Cluster(runtime="simulated", **arguments).config.image_policy.is_local == is_local
+
+
+@pytest.mark.parametrize("is_local", [True, False])
+def test_what_one_cluster_took_from_an_engine_reaches_no_public_one(store, home, is_local):
+    build(home, "docker", b"1")
+    fetched(store)
+    pulls = Pulls(Catalogue(), ImagePolicy(is_local, frozenset({"shop:dev"})), by_default=True)
+    pod = ProcessPod(None, SimpleNamespace(state=None), None, "runc", home)
+    state = pulls.status(pod, ImageSpec("shop:dev")).state
+    pod.release()
+    assert state is (ImageState.PRESENT if is_local else ImageState.ABSENT)

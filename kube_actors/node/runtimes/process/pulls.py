@@ -15,6 +15,7 @@ from kube_actors.node.images import (
     HeldImage,
     ImagePolicy,
     ImageStore,
+    StoredImage,
     has_engine,
     pull,
 )
@@ -64,7 +65,7 @@ class Pulls:
             pod.looked_up.add(name)
             self._queue(pod, name, None)
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
-        if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
+        if pod and may_be_real and not pod.stored(name) and (found := self._open(name)):
             pod.hold(name, found)
         real = pod is not None and self._is_real(pod, spec)
         is_known = self._catalogue.key_for(name) is not None or self._catalogue.stock_server(name)
@@ -77,6 +78,13 @@ class Pulls:
         return (
             ImageStatus(ImageState.PRESENT, stored.id) if stored else ImageStatus(ImageState.ABSENT)
         )
+
+    def _open(self, name: str) -> StoredImage | None:
+        image = self._store.open(name)
+        if image and image.is_private and not self._policy.is_local:
+            image.close()
+            return None
+        return image
 
     def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
         stands_in = self._catalogue.key_for(spec.image, stock=False) and not spec.has_command
@@ -129,7 +137,7 @@ class Pulls:
                     await run_in_thread(work, abandon_on_cancel=True)
         finally:
             given_up.set()
-        if pod.status.state is SandboxState.READY and (found := self._store.open(name)):
+        if pod.status.state is SandboxState.READY and (found := self._open(name)):
             pod.hold(name, found)
         pod.pulls.pop(name, None)
 
@@ -140,6 +148,7 @@ class Pulls:
             return
         if not self._policy.is_local:
             pull(self._store, name, logins or (), given_up)
+            self._store.set_private(name, is_private=False)
             return
         fetch = Fetch(self._store, name, given_up)
         if not fetch.from_engine() and logins is not None:
