@@ -35,13 +35,14 @@ _ARGUMENTS = "arguments"
 _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins", "record")
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
 _RUNS = ("seed", "seeds", "runs", "point")
-_OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "quiet_s", "settle_s")
+_OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "runtime", "quiet_s", "settle_s")
 _AS_TYPED = ("env", "set", _ARGUMENTS)
 _TO_COMPLETE = (
     "example: FILE         # a custom resource that the operator acts on",
     "step: [FILE]          # or any other objects",
     "setup: [FILE]         # the CRDs, Secrets and other objects that it needs",
     "env: {NAME: VALUE}    # its variables",
+    "runtime: oci          # real images for the pods that it calls",
     "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
 )
 _MERGED = ("env", "set", "values", "setup", "copy", "certificate", "ignore")

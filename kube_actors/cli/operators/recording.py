@@ -17,6 +17,7 @@ from kube_actors.cli.interrupts import sigterm_as_interrupt
 from kube_actors.cli.operators.configuration import ConfiguredCommand
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.runner import make_runner
+from kube_actors.cli.operators.stand_ins import fetch_images_of
 from kube_actors.cli.output import echo
 
 _STEM = "kube-actors-scenario"
@@ -96,6 +97,7 @@ def _record(line: str, options: dict[str, Any]) -> Path:
             given.setdefault("stand_ins", {})
         test = operators.OperatorTest(operator, **given)
         test.drafts_stand_ins = bool(options["save_stand_ins"])
+        fetch_images_of(test)
         echo("starting the operator in real time", err=True)
         recording = operators.record_scenario(test, ("/bin/sh", "-c", line), path, started)
     except operators.StartFailure as error:

@@ -104,7 +104,7 @@ class SearchOutput:
         words = run.replay.split() or ["--runs", "0"]
         if run.scenario:
             words = ["--scenario", run.scenario, *words]
-        elif run.faults and self._options["operator"]:
+        elif run.faults and (self._options["operator"] or self._options["runtime"]):
             # In real time the points may be numbered differently in the next fault-free run.
             words = [word for each in run.faults for word in ("--inject", str(each))]
         arguments = self._options["arguments"][self._options["python"] == "-m" :]

@@ -8,6 +8,7 @@ import click
 
 from kube_actors.cli.operators.once import once
 from kube_actors.cli.output import echo
+from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
     from kube_actors.operators import Command, Program
@@ -60,11 +61,13 @@ def make_runner(
         env[name] = value
     skip_idle = options.pop("skip_idle")
     if python and skip_idle is not None:
-        raise click.UsageError("--skip-idle needs --operator: --python runs on virtual time")
+        time = "skipped" if options["runtime"] else "virtual"
+        raise click.UsageError(f"--skip-idle needs --operator: --python runs on {time} time")
     workdir, copies = options.pop("workdir"), dict(map(_parse_copy, options.pop("copy")))
     sandbox = bool(options.pop("sandbox"))
     if (build := options.pop("build")) and (failure := once(_build, build, sandbox)):
         raise click.UsageError(failure)
+    map_user_ids([options["runtime"]])  # After the build, which may need the user's own Podman.
     if python:
         return operators.Program(
             python,

@@ -13,7 +13,12 @@ from kube_actors.cli.operators.recording import RecordingCommand, record_option
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
-from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options, suggest_stand_ins
+from kube_actors.cli.operators.stand_ins import (
+    fetch_images_of,
+    save_stand_ins,
+    stand_in_options,
+    suggest_stand_ins,
+)
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
 
@@ -133,7 +138,7 @@ _SEEDS = 20
     help="The operator's service account, defined in --setup.",
 )
 @click.option("--masters", type=int, help="Number of masters: 1, 3 or 5 [default: 1].")
-@click.option("--nodes", type=click.IntRange(max=NODES.max), help="Simulated nodes [default: 1].")
+@click.option("--nodes", type=click.IntRange(max=NODES.max), help="Worker nodes [default: 1].")
 @click.option(
     "--quiet", "quiet_s", type=Number("s"), help="Seconds without a write that count as quiescence."
 )
@@ -187,6 +192,7 @@ def test(
         said["deployment"] = make_deployment(said)
         draft = said.pop("save_stand_ins")
         test = operators.OperatorTest(who, **{k: v for k, v in said.items() if v not in (None, ())})
+        fetch_images_of(test)
         if draft:
             save_stand_ins(test, draft)
             return
@@ -206,7 +212,7 @@ def test(
         raise click.UsageError(str(error)) from None
     finally:
         shown.finish(campaign)
-    suggest_stand_ins(shown.verdict.fault_free)
+    suggest_stand_ins(shown.verdict.fault_free, has_stand_ins=bool(test.stand_ins or test.images))
     if shown.verdict.findings:
         sys.exit(1)
     sys.exit(0 if shown.verdict.passed else 2)

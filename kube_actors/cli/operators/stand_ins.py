@@ -14,6 +14,12 @@ if TYPE_CHECKING:
 
 stand_in_options = together(
     click.option(
+        "--runtime",
+        type=click.Choice(["oci", "runc", "crun"]),
+        help="oci runs the pods' real images, from Docker, Podman or their registries, on skipped "
+        "time [default: pods are simulated].",
+    ),
+    click.option(
         "--stand-ins", type=InputPath(), help="Scripted responses to its HTTP and exec calls."
     ),
     click.option(
@@ -22,16 +28,36 @@ stand_in_options = together(
         help="Make one run, and write a --stand-ins file with the calls that had no response.",
     ),
     click.option(
-        "--images", type=InputPath(), help="An image catalogue: Python programs that its pods run."
+        "--images", type=InputPath(), help="An image catalogue: programs that its pods run."
     ),
 )
 """Adds ``--stand-ins`` and its related options to a command."""
 
 
-def suggest_stand_ins(fault_free: "Record") -> None:
-    """Name the option that helps an operator whose connections failed without any fault."""
-    for _, target in fault_free.refusals[:1]:
-        echo(f"it could not reach {target}: --save-stand-ins FILE drafts responses", err=True)
+def suggest_stand_ins(fault_free: "Record", *, has_stand_ins: bool) -> None:
+    """Name the options that help an operator whose calls found no server without any fault."""
+    from kube_actors.operators.judge import outside_calls
+
+    is_simulated = fault_free.images is None
+    advice = "--runtime oci runs the pods' real images, and " * is_simulated
+    advice += "--save-stand-ins FILE drafts responses"
+    if fault_free.refusals:
+        echo(f"it could not reach {fault_free.refusals[0][1]}: {advice}", err=True)
+    elif is_simulated and not has_stand_ins and (calls := outside_calls(fault_free)):
+        echo(f"it calls into simulated pods ({', '.join(sorted(calls))}): {advice}", err=True)
+
+
+def fetch_images_of(test: "OperatorTest") -> None:
+    """Fetch the real images that the test's manifests name. Raises ValueError."""
+    if test.runtime:
+        from kube_actors.cli.pod_programs import fetch_images
+        from kube_actors.operators.plan import starting_objects
+
+        show_progress("", err=True)
+        objects = starting_objects(
+            obj for step in (test.setup, *test.steps) for obj in step.applied
+        )
+        test.image_policy = fetch_images(objects, test.images)
 
 
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:

@@ -31,6 +31,7 @@ from kube_actors.simulation.files import PLACEHOLDER
 _LOOPBACK = "127.0.0.1"
 _SYNC_S, _SYNC_VIRTUAL_S = 0.5, 10.0
 _RETRY_S = 60.0
+_CONDITIONS = ("PodScheduled", "Initialized", "ContainersReady", "Ready")
 
 
 class Pod:
@@ -48,8 +49,8 @@ class Pod:
         self._is_process = isinstance(operator, Command)
         self._instance: OperatorInstance | None = None
         self._instance_count = 0
-        is_isolated = stage.servers is not None or "sandbox" in operator.arguments
-        private = not deployment.host_network if deployment else is_isolated
+        is_isolated = stage.servers or stage.real_network or "sandbox" in operator.arguments
+        private = not deployment.host_network if deployment else bool(is_isolated)
         self.has_private_network = private
         self._stage = evolve(stage, private_network=private)
         self._client = stage.cluster.client.with_timeouts(attempt_s=_RETRY_S, retry_s=_RETRY_S)
@@ -78,9 +79,11 @@ class Pod:
         (container,) = pod["spec"]["containers"]
         nodes = (await self._client.list("nodes"))["items"]
         node = nodes[0]["metadata"]["name"] if nodes else ""
-        stored = await self._get("Pod", metadata["name"]) or pod
+        stored = await self._get("Pod", metadata["name"])
+        if stored and self._stage.real_network:
+            await self._report_running(stored, self._stage.real_network.address)
         pod = {
-            "metadata": {"uid": "", **stored["metadata"]},
+            "metadata": {"uid": "", **(stored or pod)["metadata"]},
             "spec": pod["spec"] | {"nodeName": node},
         }
         services = (await self._client.list("services", metadata["namespace"]))["items"]
@@ -113,6 +116,17 @@ class Pod:
         )
         if any(map(volume_sources.references, pod["spec"].get("volumes") or ())):
             self._stage.tasks.start_soon(self._sync_volumes, pod)
+
+    async def _report_running(self, pod: Object, address: str) -> None:
+        """Give the operator's pod the status that no kubelet does, since no node may start it."""
+        status = {
+            "phase": "Running",
+            "podIP": address,
+            "podIPs": [{"ip": address}],
+            "conditions": [{"type": name, "status": "True"} for name in _CONDITIONS],
+        }
+        name, namespace = pod["metadata"]["name"], self._stage.namespace
+        await self._client.patch("pods", name, {"status": status}, namespace, subresource="status")
 
     async def follow_files(
         self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
@@ -170,7 +184,8 @@ class Pod:
             reference: await self._get(reference.kind, reference.name) for reference in needed
         }
         objects = {reference: obj for reference, obj in fetched.items() if obj}
-        return Sources(objects, (), DEFAULT_CAPACITY, _LOOPBACK, _LOOPBACK)
+        address = self._stage.real_network.address if self._stage.real_network else _LOOPBACK
+        return Sources(objects, (), DEFAULT_CAPACITY, address, address)
 
     async def _sync_volumes(self, pod: Object) -> None:
         """Follow Secrets and ConfigMaps: an operator may fill the Secret that it mounts."""

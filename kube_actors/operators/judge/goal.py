@@ -235,6 +235,8 @@ def wrote_recently(record: Record, steps: int) -> bool:
 def outside_calls(record: Record) -> set[str]:
     """Name the hosts that the operator failed to reach, and its calls into simulated pods."""
     hosts = {_PORT.sub("", target) for _, target in record.refusals}
+    if record.images is not None:
+        return hosts
     return hosts | {line.resource for line in record.lines if line.resource in _INTO_PODS}
 
 

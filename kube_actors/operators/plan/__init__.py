@@ -6,6 +6,7 @@ It judges nothing.
 
 from kube_actors.operators.plan.checks import failure, first_failing, unknown_name, unknown_resource
 from kube_actors.operators.plan.definition import (
+    ImageUnusable,
     InvalidTest,
     NeedsProcess,
     OperatorTest,
@@ -30,6 +31,7 @@ from kube_actors.operators.plan.ordering import (
     name_of,
     sites_of,
 )
+from kube_actors.operators.plan.real_images import current_id, starting_objects, stored_id
 from kube_actors.operators.plan.steps import SCENARIO_FORMAT, Step, direct_steps, parse_entry
 from kube_actors.operators.plan.timing import (
     READS,
@@ -44,6 +46,7 @@ __all__ = [
     "FAULTS",
     "Faults",
     "InjectionPoint",
+    "ImageUnusable",
     "InvalidTest",
     "NeedsProcess",
     "OperatorTest",
@@ -55,6 +58,9 @@ __all__ = [
     "StartFailure",
     "Step",
     "StepRejected",
+    "current_id",
+    "starting_objects",
+    "stored_id",
     "Yields",
     "direct_steps",
     "extended",

@@ -9,12 +9,13 @@ from typing import Any
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.campaign import read_checks, suggestion
-from kube_actors.node.images import PythonImage, parse_images
+from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
+from kube_actors.operators.plan.real_images import VARYING_FIELDS, check_runtime, unscheduled
 from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
-from kube_actors.operators.runners import Operator, at_date, given_arguments
+from kube_actors.operators.runners import Operator, as_command, at_date, given_arguments
 from kube_actors.operators.stand_ins import read_script
 from kube_actors.serialization import read_document
 
@@ -33,6 +34,10 @@ class NeedsProcess(InvalidTest):
 
 class StepRejected(InvalidTest):
     """The API server rejected one of the test's steps, such as applying a manifest."""
+
+
+class ImageUnusable(StepRejected):
+    """A pod's real image cannot be had or started, which says nothing about the operator."""
 
 
 class OperatorTest:
@@ -67,6 +72,11 @@ class OperatorTest:
         stand_ins: A file of scripted responses to HTTP and ``exec`` calls, or its parsed content.
         images: What pods run, by image name: a ``PythonImage``, a coroutine function or an ASGI
             app. A path names an image catalogue.
+        runtime: "oci", "runc" or "crun" lets the other pods run their real images. A ``Program``
+            then runs as a command, on skipped time. By default pods are simulated.
+
+    Attributes:
+        image_policy: With a ``runtime``, how the nodes get their images.
 
     Raises:
         InvalidTest: An argument is invalid.
@@ -93,8 +103,14 @@ class OperatorTest:
         example: Any = None,
         stand_ins: str | Path | Mapping[str, Any] | None = None,
         images: str | Path | Mapping[str, Any] | None = None,
+        runtime: str | None = None,
     ) -> None:
         self.arguments = given_arguments(OperatorTest, locals(), skip="operator")
+        self.runtime = runtime
+        self.image_policy = ImagePolicy(is_local=True, entries_win=True)
+        if runtime is not None:
+            operator = _read_argument("runtime", as_command, operator)
+            _read_argument("runtime", partial(check_runtime, operator, deployment, nodes), runtime)
         if schedules < 1:
             raise InvalidTest(f"schedules takes 1 or more, not {schedules}")
         if schedules > 10_000:
@@ -114,7 +130,7 @@ class OperatorTest:
             raise InvalidTest(f"account takes NAMESPACE/NAME, not {account!r}")
         self.faults = _select_names("faults", faults, FAULTS)
         self.without = _select_names("without", without, INVARIANTS)
-        patterns = tuple(_as_iterable(ignore))
+        patterns = (*_as_iterable(ignore), *(VARYING_FIELDS if runtime else ()))
         files = [glob for glob in patterns if glob.startswith(f"{VOLUME_FILES}/")]
         self.ignore = tuple(glob for glob in patterns if glob not in files)
         self.ignored_files = [glob.removeprefix(VOLUME_FILES) for glob in files]
@@ -123,7 +139,8 @@ class OperatorTest:
         self.stand_ins = (
             None if stand_ins is None else _read_argument("stand-ins", read_script, stand_ins)
         )
-        self.images: dict[str, Any] = _read_argument("images", _read_images, images or {})
+        read_images = partial(_read_images, is_real=bool(runtime))
+        self.images: dict[str, Any] = _read_argument("images", read_images, images or {})
         self.drafts_stand_ins = False
         self._plan(list(deployment.objects) if deployment else [], setup, steps, example)
         # A recording begins with the steps of earlier ones, so the last date is that of all.
@@ -132,6 +149,8 @@ class OperatorTest:
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
         """Divide the objects between the set-up and the steps."""
+        if self.runtime and self.deployment:
+            installed = [unscheduled(obj, self.deployment.pod) for obj in installed]
         setup_objects = _read_argument(
             "setup", partial(render, namespace=self.namespace, installed=installed), setup
         )
@@ -208,12 +227,17 @@ def _read_argument(name: str, read: Callable[[Any], Any], value: Any) -> Any:
         raise InvalidTest(f"{name}: {error}") from None
 
 
-def _read_images(value: Any) -> dict[str, Any]:
+def _read_images(value: Any, *, is_real: bool) -> dict[str, Any]:
     if isinstance(value, str | Path):
         value = read_document(Path(value)).convert(partial(parse_images, base=Path(value).parent))
     for name, image in dict(value).items():
-        if not (callable(image) or isinstance(image, PythonImage)):
-            raise ValueError(f"{name}: simulated nodes run only Python: give `python: DIRECTORY`")
+        if is_real and callable(image):
+            raise ValueError(f"{name}: only simulated nodes run a coroutine: leave out the runtime")
+        if not (is_real or callable(image) or isinstance(image, PythonImage)):
+            raise ValueError(
+                f"{name}: simulated nodes run only Python: "
+                "add --runtime oci, or give `python: DIRECTORY`"
+            )
     return dict(value)
 
 

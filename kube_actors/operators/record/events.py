@@ -130,14 +130,15 @@ class NamespacesDenied(Remark):
     """The machine gives a command no Linux namespaces, so it shares the files and the network."""
 
     reason: str
+    lacks_network: bool = False
+    """It was to get a network of its own."""
     who: str = field(default="note", init=False)
-    text: str = field(
-        default=Factory(
-            lambda self: f"the pod's files are not mounted, for lack of namespaces: {self.reason}",
-            takes_self=True,
-        ),
-        init=False,
-    )
+    text: str = field(init=False)
+
+    @text.default
+    def _describe(self) -> str:
+        shares = " and it shares this machine's network" * self.lacks_network
+        return f"the pod's files are not mounted{shares}, for lack of namespaces: {self.reason}"
 
 
 REMARKS = (

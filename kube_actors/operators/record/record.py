@@ -243,6 +243,7 @@ class Record:
         logged_names: The values of Secrets in the output that are public, such as a host.
         supplied: The objects that the setup and the steps applied.
         has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
+        images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
     """
 
@@ -264,6 +265,7 @@ class Record:
     remaining: tuple[Key, ...] = field(default=(), kw_only=True)
     logged_names: tuple[SecretValue, ...] = field(default=(), kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
+    images: dict[str, str] | None = field(default=None, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
 

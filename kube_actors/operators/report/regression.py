@@ -10,6 +10,7 @@ from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import WARNINGS
 from kube_actors.operators.report.verdict import Diagnosis
+from kube_actors.operators.runners import as_given
 
 
 def regression_tests(
@@ -19,14 +20,15 @@ def regression_tests(
 
     Returns "" if an argument of the test cannot be written down: a function, or an inline Secret.
     """
+    given = as_given(test.operator)
     try:
-        operator = _call(type(test.operator).__name__, test.operator.arguments)
+        operator = _call(type(given).__name__, given.arguments)
         scenario = [f"{name}={_literal(value)}" for name, value in test.arguments.items()]
     except TypeError:
         return ""
     if re.search(r"kind\W+Secret\b", " ".join(scenario)):
         return ""
-    imported = type(test.operator).__name__
+    imported = type(given).__name__
     if test.deployment:
         imported += ", read_deployment"
     parts = [f"from kube_actors.operators import {imported}\n"]

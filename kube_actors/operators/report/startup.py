@@ -2,12 +2,13 @@
 
 import re
 
-from kube_actors.operators.record import Exited, Record, UnmatchedCall
+from kube_actors.operators.record import Exited, NamespacesDenied, Record, UnmatchedCall
 
 _LINES_MAX, _LINE_MAX = 12, 240
 _STAND_INS = (
     "it calls a server outside the cluster: --save-stand-ins FILE writes responses to fill in"
 )
+_REAL_PODS = "--runtime oci runs the real images of the pods that it calls; or, if "
 _REMEDIES = (
     (
         r"No module named|ImportError|PackageNotFoundError",
@@ -44,6 +45,10 @@ def describe_start_failure(record: Record) -> str:
     ]
     output = ["its last output:", *(f"    {line}" for line in lines)] if lines else []
     remedy = _remedy(record, cause, "\n".join(lines))
+    if remedy == _STAND_INS and record.images is None:
+        remedy = _REAL_PODS + remedy
+    denials = [remark.text for remark in record.remarks if isinstance(remark, NamespacesDenied)]
+    output += (f"this machine may be the cause: {text}" for text in denials[:1])
     return "\n".join((f"the operator does not start: {cause}", *output, f"remedy: {remedy}"))
 
 

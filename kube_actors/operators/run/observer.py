@@ -61,6 +61,7 @@ class Observer:
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
         last_activity_s: The time of the last activity, from which the quiet period is counted.
+        pulled_s: For how long nodes have pulled images so far, which no deadline counts.
         last_work_s: The time of the last entry that is not about ``NOISE``, even a repeated one.
     """
 
@@ -74,6 +75,7 @@ class Observer:
         self.revision = 1
         self.step = -1
         self.changes = 0
+        self.pulled_s = 0.0
         self.latency_rules: Collection[str] = ()
         self.scenario = anyio.CancelScope()
         self.heal_faults: Callable[[], bool] = lambda: False

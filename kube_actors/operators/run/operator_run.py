@@ -50,6 +50,7 @@ from kube_actors.operators.record import (
 )
 from kube_actors.operators.run.injector import Injector
 from kube_actors.operators.run.observer import Observer, TimedOutput, redact
+from kube_actors.operators.run.real_pods import RealPods
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
 from kube_actors.operators.run.waiting import START_S, Waiter
@@ -137,6 +138,7 @@ class OperatorRun(ClusterRun[Record]):
         self.record = Record(seed, timing=self._timing)
         self._output = TimedOutput(self.record)
         self._pod: Pod | None = None
+        self._real_pods: RealPods | None = None
         self._fork_directory = ""
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
@@ -207,7 +209,7 @@ class OperatorRun(ClusterRun[Record]):
         return not self._timing.learned and self._oracles.fault_free is None
 
     def make_cluster(self) -> Cluster:
-        """Start the record's clock, and return a cluster of simulated nodes."""
+        """Start the record's clock, and return the cluster."""
         test = self._test
         operator = self._test.operator
         self._observer = Observer(test, self.record)
@@ -215,14 +217,17 @@ class OperatorRun(ClusterRun[Record]):
         single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
         if getattr(operator, "skips_idle", False):
             single_master = evolve(_SINGLE_MASTER_VIRTUAL, lazy_leases=True)
+        options = {"runtime": "simulated", **operator.cluster_options(self.seed)}
+        if test.runtime:
+            options |= {"runtime": test.runtime, "local_images": test.image_policy}
+            options |= {"pod_network": "namespaces"}
         return Cluster(
             test.masters,
             test.nodes,
-            runtime="simulated",
             images=test.images,
             timings=single_master if test.masters == 1 else Timings(),
             ready_timeout_s=START_S * operator.pace,
-            **operator.cluster_options(self.seed),
+            **options,
         )
 
     async def set_up(self) -> None:
@@ -236,7 +241,11 @@ class OperatorRun(ClusterRun[Record]):
         if test.date_s and abs(cluster.system.clock.now() - test.date_s) > _SAME_DATE_S:
             observer.note("a command runs at the machine's date, not at that of the scenario")
         self._user = User(cluster.client, test, observer, self._faults)
+        if test.runtime:
+            self._real_pods = RealPods(cluster, observer, self.record)
+            self.tasks.start_soon(self._real_pods.follow)
         namespace, token = await self._user.prepare()
+        network = await self._real_pods.admit(self.tasks, namespace) if self._real_pods else None
         directory = Path(self._directory)
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
         account = test.account.partition("/")[2] or "operator"
@@ -247,6 +256,7 @@ class OperatorRun(ClusterRun[Record]):
             next_change=observer.next_change,
             account=account,
             servers=self._servers(namespace),
+            real_network=network,
         )
         self._pod = Pod(test.operator, test.deployment, stage)
         await self._pod.prepare()
@@ -265,6 +275,7 @@ class OperatorRun(ClusterRun[Record]):
             observer,
             self._supervisor,
             self._user,
+            self._real_pods,
         )
         if rules := _latency_rules(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
             observer.latency_rules = cluster.faults.add(*rules).names
@@ -280,13 +291,16 @@ class OperatorRun(ClusterRun[Record]):
         """Create the servers that the operator can reach besides the API; None if there are none.
 
         These are scripted stand-ins, and operands: pods that run the test's ``images``. It also
-        makes the stand-ins answer ``exec`` on simulated nodes.
+        makes the stand-ins answer ``exec``. Real pods need none of this.
         """
         test, cluster = self._test, self.cluster
-        if not (test.stand_ins or test.images):
+        if not (test.stand_ins or (test.images and not test.runtime)):
             return None
         script = test.stand_ins or Script()
         stand_ins = StandIns(script, self._observer, answers_all=test.drafts_stand_ins)
+        if self._real_pods:
+            self._real_pods.script_exec(stand_ins)
+            return Servers(stand_ins, None, self.tasks, partial(self._real_pods.dial, namespace))
         for machine in cluster.faults.machines.values():
             if isinstance(machine.runtime, SimulatedRuntime):
                 machine.runtime.on_exec = stand_ins.exec
@@ -335,7 +349,7 @@ class OperatorRun(ClusterRun[Record]):
         redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
         record.counts_refusals = not self.real_time or (
-            bool(self._pod and self._pod.has_private_network)
+            bool(self._pod and self._pod.has_private_network and not test.runtime)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
         names = (value for text, value in public.items() if text in record.log)

@@ -120,6 +120,7 @@ class User:
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
         namespace = namespace or self._test.namespace
+        pulled_s = self._observer.pulled_s
         try:
             if "*" in target:
                 word, _, name = target.rpartition("/")
@@ -131,6 +132,9 @@ class User:
                     target, condition, timeout_s=timeout_s, namespace=namespace
                 )
         except TimeoutError:
+            if self._observer.pulled_s > pulled_s:
+                await self._wait_for(text, target, condition, namespace)
+                return
             self._observer.violate("expect", f"the step `{text}` timed out")
             await anyio.lowlevel.checkpoint()
         except ValueError as error:

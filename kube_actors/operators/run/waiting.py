@@ -20,6 +20,7 @@ from kube_actors.operators.record import (
     reactions,
 )
 from kube_actors.operators.run.observer import Observer, lock_duration_s
+from kube_actors.operators.run.real_pods import RealPods
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
 
@@ -31,6 +32,8 @@ _POLLS_MAX = 10
 
 START_S = 120.0
 """The time that a cluster or an operator may take to start."""
+_PODS_MAX_S = 600.0
+"""The longest wait for real pods in one go, since an operator may replace them for ever."""
 _RECHECK_S = 10.0
 """On skipped time, where each look costs a jump, the longest pause while no object changes."""
 
@@ -165,7 +168,10 @@ class Waiter:
         observer: Observer,
         supervisor: Supervisor,
         user: User,
+        real_pods: RealPods | None = None,
     ) -> None:
+        self._real_pods = real_pods
+        self._pods_waited_s = 0.0
         self._test = test
         self._timing = timing
         self._record = record
@@ -193,9 +199,13 @@ class Waiter:
         quiet too, so they are rechecked for up to ``settle_s``. Returns the name and description of
         an invariant that is still violated then, or None.
         """
-        deadline_s = anyio.current_time() + self._timing.settle_s * self._pace
+        own_deadline_s = anyio.current_time() + self._timing.settle_s * self._pace
+        began_waited_s, began_pulled_s = self._pods_waited_s, self._observer.pulled_s
         while True:
             await self.quiescence()
+            pulled_s = self._observer.pulled_s - began_pulled_s
+            waited_s = min(self._pods_waited_s - began_waited_s, _PODS_MAX_S + pulled_s)
+            deadline_s = own_deadline_s + waited_s
             checks = ((name.replace("_", "-"), check) for name, check in invariants.items())
             results = ((name, check()) for name, check in checks if name not in self._test.without)
             violation = next(((name, text) for name, text in results if text), None)
@@ -225,7 +235,7 @@ class Waiter:
         await self.quiescence()
 
     async def quiescence(self, at_least_s: float = 0.0) -> None:
-        """Wait until the operator has been quiet, and awaits neither a lease nor its next poll."""
+        """Wait until the operator has been quiet, and awaits no lease, poll or real pod."""
         observer = self._observer
         supervisor = self._supervisor
         pace = self._pace
@@ -233,19 +243,23 @@ class Waiter:
         settle_s = self._timing.settle_s * pace
         await self.sleep(at_least_s)
         changed = self._user.changed if self.awaits_polls else ()
-        # Waiting for a lease or a poll postpones both deadlines. Being busy postpones only the
+        # Waiting for one of those postpones both deadlines. Being busy postpones only the
         # deadline for settling, and not beyond the final one.
         observer.last_activity_s = anyio.current_time()
         settle_deadline_s = observer.last_activity_s + settle_s
         final_deadline_s = settle_deadline_s + START_S * pace
         check_interval_s = quiet_s / 4
         awaits_lease = False
+        pods_deadline_s = observer.last_activity_s + _PODS_MAX_S - observer.pulled_s
         while (now_s := anyio.current_time()) < observer.last_activity_s + quiet_s:
             dozes = awaits_lease and self._skips_idle
             await (self._doze() if dozes else anyio.sleep(check_interval_s))
             slept_s = anyio.current_time() - now_s
             awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
-            if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):
+            awaits_pods = now_s < pods_deadline_s + observer.pulled_s and self._pods_are_changing()
+            self._pods_waited_s += slept_s * awaits_pods
+            awaits_poll = self._pending.awaits_poll
+            if awaits_lease or awaits_pods or awaits_poll(observer.elapsed_s, changed):
                 observer.last_activity_s = anyio.current_time()
                 final_deadline_s += slept_s
                 settle_deadline_s += slept_s
@@ -263,6 +277,9 @@ class Waiter:
                         "there is no end of changes", f"; its last write: {last_write}"
                     )
                 break
+
+    def _pods_are_changing(self) -> bool:
+        return self._real_pods is not None and self._real_pods.are_changing()
 
     async def _doze(self) -> None:
         """Wait on skipped time until anything is recorded, for at most two quiet periods."""

@@ -8,10 +8,11 @@ import zlib
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
-from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.plan import OperatorTest, current_id
 from kube_actors.operators.record import Record
 from kube_actors.operators.run_cache.encoding import decode, encode
 from kube_actors.operators.run_cache.fingerprint import UnknownInputs, fingerprint
@@ -45,6 +46,7 @@ class Cache:
         with suppress(AttributeError, TypeError, ValueError):
             self._earlier_progress = {run: int(turn) for run, turn in self._read(_PROGRESS).items()}
         self._new_progress: dict[str, int] = {}
+        self._current_id = cache(current_id)
 
     @classmethod
     def open(
@@ -74,6 +76,9 @@ class Cache:
         """Return the run that was saved in a slot, if any."""
         record = self._read(slot)
         if not isinstance(record, Record):
+            return None
+        # The fingerprint lacks the images that only the operator names.
+        if any(self._current_id(name) != used for name, used in (record.images or {}).items()):
             return None
         self.reused += 1
         return record

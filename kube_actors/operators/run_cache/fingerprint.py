@@ -19,11 +19,12 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from kube_actors.host import run_child
+from kube_actors.node.images import Image, PythonImage
 from kube_actors.node.runtimes import process
 from kube_actors.operators.deployment import Deployment
-from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.plan import OperatorTest, stored_id
 from kube_actors.operators.record import fields_of
-from kube_actors.operators.runners import has_sandbox
+from kube_actors.operators.runners import as_given, has_sandbox
 
 _FILES_MAX = 200_000
 _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29
@@ -52,14 +53,12 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
         list(_strings(arguments)),
         list(_strings(test.operator.arguments)),
     )
-    test_strings += _strings(
-        [(image.directory, image.interpreter) for image in test.images.values()]
-    )
+    test_strings += _strings(list(map(_sources_of, test.images.values())))
     env = inherited | dict(test.operator.arguments.get("env") or {})
     files = _Files(outputs, env, sandbox="sandbox" in test.operator.arguments and has_sandbox())
     try:
         files.add_tree(Path(__file__).parents[2])
-        if not test.operator.real_time:
+        if not as_given(test.operator).real_time:
             files.add_python(Path(sys.executable))
         files.add_tree(Path.cwd())
         for text in (*test_strings, *operator_strings, *filter(os.path.isfile, inherited.values())):
@@ -78,8 +77,18 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
         operator_strings,
         rendered,
         files.stamps,
+        [(name, stored_id(name)) for name in sorted(test.image_policy.fetched)],
     )
     return hashlib.sha256(ascii(parts).encode()).hexdigest()[:32]
+
+
+def _sources_of(image: Any) -> object:
+    """Return what names the files of a catalogue's entry."""
+    if isinstance(image, PythonImage):
+        return image.directory, image.interpreter
+    if isinstance(image, Image):
+        return image.entrypoint, image.arguments, image.env, image.directories, image.base
+    return image
 
 
 def _strings(value: Any) -> Iterator[str]:

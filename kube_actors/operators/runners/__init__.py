@@ -6,12 +6,19 @@ $KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
 
 from kube_actors.operators.runners.command import Command
 from kube_actors.operators.runners.loops import ForkableLoop
-from kube_actors.operators.runners.program import Program, at_date, runs_directory
+from kube_actors.operators.runners.program import (
+    Program,
+    as_command,
+    as_given,
+    at_date,
+    runs_directory,
+)
 from kube_actors.operators.runners.protocol import (
     Operator,
     OperatorInstance,
     Output,
     Ports,
+    RealNetwork,
     Resumable,
     Stage,
     given_arguments,
@@ -29,9 +36,12 @@ __all__ = [
     "Output",
     "Ports",
     "Program",
+    "RealNetwork",
     "Resumable",
     "Servers",
     "Stage",
+    "as_command",
+    "as_given",
     "at_date",
     "given_arguments",
 ]

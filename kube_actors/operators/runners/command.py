@@ -23,6 +23,7 @@ from kube_actors.host import (
     skipping_obstacle,
     skipping_status,
 )
+from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES, PTRACE
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
@@ -86,6 +87,8 @@ class Command:
         self.pace = pace
         self._wants_skipping = skip_idle is not False and pace == 1
         self._notes: list[str] = []
+        if NETWORK_NAMESPACES.lack():  # Tried now, so that no run and no worker has to.
+            NAMESPACES.lack()
         if self.skips_idle:
             # Waiting is cheap, and an operator is silent while it awaits a timeout of 30 s.
             self.linger_s = 35.0
@@ -98,10 +101,14 @@ class Command:
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
         self._notes.clear()
-        with skipped_time(self._notes.append) if self._wants_skipping else nullcontext():
+        with skipped_time(self._note_real_time) if self._wants_skipping else nullcontext():
             scaled = partial(ScaledTimeLoop, self.pace) if self.pace != 1 else None
             loop = CoalescingLoop if is_skipping() else scaled
             anyio.run(main, backend_options={"loop_factory": loop})
+
+    def _note_real_time(self, text: str) -> None:
+        lack = PTRACE.lack()
+        self._notes.append(str(lack._replace(reason=text)) if lack else text)
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return no options: a cluster with real sockets must not derive its keys from a seed."""
@@ -152,9 +159,9 @@ class _Process:
         self, line: str, env: Mapping[str, str], stage: Stage, notes: list[str], *, sandbox: bool
     ) -> None:
         self._namespaces = Namespaces(stage, sandbox=sandbox)
-        env = {**env, **self._namespaces.environment()}
-        command = self._namespaces.command(("/bin/sh", "-c", line))
-        self._spawn = behind_shell(command, Path.cwd(), env)
+        self._command = self._namespaces.command(("/bin/sh", "-c", line))
+        self._env = env
+        self._shares_counters = stage.real_network is not None
         self._output = stage.output
         self._note = stage.note
         self._notes = notes
@@ -166,13 +173,16 @@ class _Process:
     async def run(self) -> str:
         """Run the process and describe its exit. Raises ValueError if it cannot be executed."""
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
-            self._group = ProcessGroup(self._spawn)
+            env = {**self._env, **self._namespaces.environment()}
+            self._group = ProcessGroup(behind_shell(self._command, Path.cwd(), env))
             watch.admit(self._group, self._on_output, self._on_exit)
             try:
                 async with anyio.create_task_group() as tasks:
                     self._scope = tasks.cancel_scope
                     tasks.start_soon(self._namespaces.serve)
-                    tasks.start_soon(watch_refusals, self._group.pid, self._refused)
+                    tasks.start_soon(
+                        watch_refusals, self._group.pid, self._refused, self._shares_counters
+                    )
                     await watch.run()
             finally:
                 self._note_skipping()

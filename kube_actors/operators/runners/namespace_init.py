@@ -6,8 +6,9 @@ The socket ``DIRECTORY/control`` gets ``ok`` or the reason why namespaces are un
 NETWORK is ``private``, it also gets the descriptor of a listener at the API's port inside the
 namespace. For each byte that the parent then sends, it gets a new socket of that namespace, with
 which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces /etc/hosts there, and a
-second listener is at port 443 of the first address in it. If MODE is ``sandbox``, the command runs
-only if it gets its namespaces, and without the capabilities to change them.
+second listener is at port 443 of the first address in it. NETWORK ``joined`` is the same, in the
+network namespace that the script was started in. If MODE is ``sandbox``, the command runs only if
+it gets its namespaces, and without the capabilities to change them.
 
 It runs at each start of an operator, so it avoids the slow imports of ``socket`` and ``signal``.
 """
@@ -40,13 +41,15 @@ def main(directory: str, api_port: str, network: str, mode: str, *command: str) 
         flags |= _NEWNET
     try:
         _unshare(flags)
+        if network == "private":
+            _open_loopback()
     except OSError as error:
         if mode == "sandbox":
             sys.stderr.write(f"the sandbox failed: {error}\n")
             sys.exit(126)
         control.sendall(str(error.strerror).encode())
     else:
-        listeners = [_listen(int(api_port))] if network == "private" else []
+        listeners = [_listener(b"127.0.0.1", int(api_port))] if network != "host" else []
         try:
             _enter_root(f"{directory}/mounts", f"{directory}/root")
             os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=api_port)
@@ -57,6 +60,8 @@ def main(directory: str, api_port: str, network: str, mode: str, *command: str) 
         except OSError as error:
             status = str(error)
         _send(control, status.encode(), listeners)
+        for listener in listeners:
+            listener.close()  # In a joined network, the next instance needs these ports.
         if listeners:
             _fork_socket_server(control)
     os.chdir(workdir)
@@ -98,12 +103,11 @@ def _unshare(flags: int) -> None:
             _write("/proc/self/gid_map", f"{gid} {gid} 1")
 
 
-def _listen(port: int) -> _socket.socket:
+def _open_loopback() -> None:
     with closing(_socket.socket()) as probe:
         fcntl.ioctl(probe, _SIOCSIFFLAGS, struct.pack("16sh22x", b"lo", _IFF_UP))
     with suppress(OSError):
         _write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0")
-    return _listener(b"127.0.0.1", port)
 
 
 def _listener(address: bytes, port: int) -> _socket.socket:

@@ -14,10 +14,11 @@ from anyio.abc import ByteStream
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
+from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
 from kube_actors.node.runtimes import process
 from kube_actors.operators.record import NamespacesDenied
 from kube_actors.operators.runners.network import API_NAMES
-from kube_actors.operators.runners.protocol import Stage
+from kube_actors.operators.runners.protocol import RealNetwork, Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 from kube_actors.outbound import connect_socket, connect_tcp
@@ -29,7 +30,8 @@ _LOOPBACK, _SERVICE_IP = "127.0.0.1", "127.96.0.1"
 class Namespaces:
     """Runs the operator's process in Linux mount and network namespaces that imitate its pod.
 
-    Inside ``with prepared():``, spawn the result of ``command`` and then run ``serve``.
+    Inside ``with prepared():``, spawn the result of ``command`` with ``environment``, and then run
+    ``serve``. What the machine does not allow is left out, and recorded as ``NamespacesDenied``.
     """
 
     def __init__(self, stage: Stage, *, sandbox: bool = False) -> None:
@@ -37,24 +39,34 @@ class Namespaces:
         self._stage = stage
         self._api_port = urlsplit(stage.cluster.url).port or 443
         self._control: socket.socket | None = None
-        self._private = stage.private_network
+        self._private = stage.private_network and not NETWORK_NAMESPACES.lack()
+        # Where a new user namespace has no capabilities, it only costs the process its user's ID.
+        self._is_bare = bool(NETWORK_NAMESPACES.lack() and NAMESPACES.lack())
+        self._proxy: socket.socket | None = None
+        """The proxy's listener on this machine's network, for a process that is denied its own."""
         self._lock = anyio.Lock()
 
     def command(self, words: Sequence[str]) -> list[str]:
         """Return the command that runs ``words`` in the namespaces."""
+        if self._is_bare:
+            return list(words)
         arguments = [str(self._stage.directory), str(self._api_port)]
-        network = "private" if self._private else "host"
+        pods = self._stage.real_network
+        entry = pods.entry if pods else ()
+        network = "joined" if pods else "private" if self._private else "host"
         script = [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network]
         if not self._sandbox:
-            return [*script, "plain", *words]
+            return [*entry, *script, "plain", *words]
         # The script itself leaves this machine's network.
         prefix = process.sandbox_prefix(
             [self._stage.directory], host_network=True, makes_namespaces=True, keeps_new_files=True
         )
-        return [*prefix, *script, "sandbox", *words]
+        return [*entry, *prefix, *script, "sandbox", *words]
 
     def environment(self) -> dict[str, str]:
         """Return the variables that lead to stand-ins, whose proxy shares the API's port."""
+        if self._proxy:
+            return proxy_environment(self._stage, self._proxy.getsockname()[1])
         has_proxy = self._stage.servers and self._private
         return proxy_environment(self._stage, self._api_port) if has_proxy else {}
 
@@ -62,7 +74,8 @@ class Namespaces:
     def prepared(self) -> Iterator[None]:
         """Write the pod's files, and open the control socket for the namespace setup script."""
         stage = self._stage
-        stage.write_files({**stage.account_files(), **stage.files})
+        resolver = _resolver_files(stage.real_network) if stage.real_network else {}
+        stage.write_files({**stage.account_files(), **resolver, **stage.files})
         (stage.directory / "control").unlink(missing_ok=True)
         self._write_hosts()
         with ExitStack() as self._sockets:
@@ -73,6 +86,12 @@ class Namespaces:
             self._listener.bind(f"/proc/self/fd/{directory}/control")
             self._listener.listen()
             self._sockets.enter_context(stage.ports.served_by(self._dial))
+            if stage.private_network and not self._private:
+                stage.remark(NamespacesDenied(NETWORK_NAMESPACES.obstacle(), lacks_network=True))
+                if stage.servers:
+                    self._proxy = self._sockets.enter_context(socket.create_server((_LOOPBACK, 0)))
+            elif self._is_bare:
+                stage.remark(NamespacesDenied(NAMESPACES.obstacle()))
             yield
 
     def _write_hosts(self) -> None:
@@ -86,12 +105,19 @@ class Namespaces:
 
     async def serve(self) -> None:
         """Serve the process's connections to the API server, until cancelled."""
+        async with anyio.create_task_group() as tasks:
+            if self._proxy:
+                tasks.start_soon(self._accept_all, self._proxy)
+            if not self._is_bare:
+                await self._serve_inside()
+
+    async def _serve_inside(self) -> None:
         control = self._sockets.enter_context(await _accept(self._listener))
         status, listeners = await _receive(control)
         if status not in ("ok", ""):
-            self._stage.remark(NamespacesDenied(status))
+            self._stage.remark(NamespacesDenied(NAMESPACES.obstacle() or status))
         if not listeners:
-            if self._stage.servers and status:
+            if self._stage.servers and status and not self._proxy:
                 self._stage.note("without its own network, it reaches no HTTP stand-in or operand")
             self._private = self._private and not status
             return
@@ -134,7 +160,19 @@ class Namespaces:
                     async with BareStream(accepted) as client:
                         await serve_proxy(self._stage, client)
                     return
-            await self._serve_api(BareStream(accepted))
+            if self._control:
+                await self._serve_api(BareStream(accepted))
+
+
+def _resolver_files(network: RealNetwork) -> dict[str, bytes]:
+    """Return the files with which names resolve as in a pod."""
+    server, searches = network.name_server, " ".join(network.searches)
+    files = {"/etc/resolv.conf": f"nameserver {server}\nsearch {searches}\noptions ndots:5\n"}
+    with suppress(OSError):  # The machine may ask a daemon of its own.
+        lines = Path("/etc/nsswitch.conf").read_bytes().decode(errors="replace").splitlines()
+        kept = (line for line in lines if not line.startswith("hosts:"))
+        files["/etc/nsswitch.conf"] = "\n".join((*kept, "hosts: files dns", ""))
+    return {path: text.encode() for path, text in files.items()}
 
 
 async def _accept(listener: socket.socket) -> socket.socket:

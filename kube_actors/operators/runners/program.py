@@ -138,9 +138,7 @@ class Program:
 
     def in_real_time(self) -> Command:
         """Return this operator as an ordinary process. Raises ValueError for a function."""
-        if not isinstance(self._source, Invocation):
-            raise ValueError("a function cannot run as a process: give a file or a module")
-        return _RealTimeProgram(self._source, self._env, self._files)
+        return _ProgramAsCommand(self, skip_idle=False)
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on virtual time. Raises Nondeterminism if the operator cannot run there."""
@@ -204,17 +202,35 @@ def runs_directory(operator: object) -> str | None:
     return operator._shared if isinstance(operator, Program) else None
 
 
-class _RealTimeProgram(Command):
+def as_command(operator: Operator) -> Operator:
+    """Return an operator that can run beside real pods. Raises ValueError for a function."""
+    return (
+        _ProgramAsCommand(operator, skip_idle=None) if isinstance(operator, Program) else operator
+    )
+
+
+def as_given(operator: Operator) -> Operator:
+    """Undo ``as_command``."""
+    return operator.program if isinstance(operator, _ProgramAsCommand) else operator
+
+
+class _ProgramAsCommand(Command):
     """A ``Program`` in an ordinary process, which has the same files and reaches no real host."""
 
-    def __init__(
-        self, invocation: Invocation, env: Mapping[str, str], files: Mapping[str, bytes]
-    ) -> None:
-        command = invocation.operator_command(_TUNNEL_SCRIPT)
-        super().__init__(command, env, skip_idle=False, sandbox=bool(invocation.sandbox))
-        self._files = files
+    def __init__(self, program: Program, *, skip_idle: bool | None) -> None:
+        if not isinstance(source := program._source, Invocation):
+            raise ValueError("a function cannot run as a process: give a file or a module")
+        command = source.operator_command(_TUNNEL_SCRIPT)
+        super().__init__(command, program._env, skip_idle=skip_idle, sandbox=bool(source.sandbox))
+        self.program, self._files = program, program._files
+        self.arguments = program.arguments
+
+    def in_real_time(self) -> Command:
+        return self.program.in_real_time()
 
     def life(self, stage: Stage) -> OperatorInstance:
+        if stage.real_network:
+            stage.note("beside real pods a Python operator runs as a command, not on virtual time")
         files, env = {**stage.files, **self._files}, {"HOSTNAME": HOSTNAME, **stage.env}
         return super().life(evolve(stage, files=files, env=env, private_network=True))
 

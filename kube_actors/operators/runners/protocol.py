@@ -68,13 +68,30 @@ class Ports:
 
 
 @frozen
+class RealNetwork:
+    """The network of a cluster's real pods, as an operator's process joins it.
+
+    Attributes:
+        entry: The words before a command that run it there.
+        address: The process's own address.
+        name_server: The address of the cluster's DNS.
+        searches: The domains in which a pod of the operator's namespace looks for a short name.
+    """
+
+    entry: tuple[str, ...]
+    address: str
+    name_server: str
+    searches: tuple[str, ...]
+
+
+@frozen
 class Stage:
     """The environment that one test run gives the operator: cluster, credentials and files.
 
     ``tasks`` and ``directory`` last as long as the run. ``note`` reports a way in which the run
     differs from a real cluster. ``env``, ``args`` and ``files`` (contents by absolute path) are
     what the operator's pod would add. With ``private_network``, a process reaches only the API
-    server and ``servers``.
+    server, ``servers``, and the pods of ``real_network``.
     """
 
     cluster: Cluster
@@ -99,6 +116,7 @@ class Stage:
     """Returns an event for the next change of an object of the resources that it is given."""
     servers: Servers | None = field(default=None, kw_only=True)
     account: str = field(default="operator", kw_only=True)
+    real_network: RealNetwork | None = field(default=None, kw_only=True)
 
     def account_files(self, server: str = "") -> dict[str, bytes]:
         """Return the service account's files, by the paths at which every pod has them.

@@ -1,7 +1,8 @@
 """Counts the connections that a process fails to make, if it has a network namespace of its own."""
 
+import math
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -12,12 +13,17 @@ from kube_actors.node.runtimes.process import group_members
 from kube_actors.serialization import InputError, read_text
 
 _PERIOD_S = 1.0
-_COUNTERS = ("AttemptFails", "OutNoRoutes")
+_REFUSED, _NO_ROUTE = "AttemptFails", "OutNoRoutes"
 
 
-async def watch_refusals(group: int, refused: Callable[[str], None]) -> None:
-    """Call ``refused`` whenever the kernel has counted more failures of a process group."""
-    failures = 0
+async def watch_refusals(group: int, refused: Callable[[str], None], is_joined: bool) -> None:
+    """Call ``refused`` whenever the kernel has counted more failures of a process group.
+
+    If it ``is_joined`` to the pods' network, the counters are older than the group, and only the
+    addresses outside the cluster count: a pod that refuses is no missing server.
+    """
+    counters = (_NO_ROUTE,) if is_joined else (_REFUSED, _NO_ROUTE)
+    failures = math.inf if is_joined else 0
     pid = None
     for attempt in count():
         await anyio.sleep(_PERIOD_S)
@@ -26,7 +32,7 @@ async def watch_refusals(group: int, refused: Callable[[str], None]) -> None:
             pid = _isolated_member(group)
         with suppress(InputError):
             previous = failures
-            failures = _failures(pid) if pid else 0
+            failures = _failures(pid, counters) if pid else previous
             if failures > previous:
                 refused("a server outside the API")
 
@@ -40,8 +46,8 @@ def _isolated_member(group: int) -> int | None:
     return None
 
 
-def _failures(pid: int) -> int:
+def _failures(pid: int, counters: Collection[str]) -> int:
     # A line of names is followed by a line of their values.
     lines = read_text(Path(f"/proc/{pid}/net/snmp")).splitlines()
     names, values = (" ".join(lines[first::2]).split() for first in (0, 1))
-    return sum(int(value) for name, value in zip(names, values, strict=False) if name in _COUNTERS)
+    return sum(int(value) for name, value in zip(names, values, strict=False) if name in counters)

@@ -1,12 +1,12 @@
 """The servers that an operator reaches besides the API: stand-ins, and pods that run programs."""
 
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 import anyio
-from anyio.abc import AnyByteStream, TaskGroup
+from anyio.abc import AnyByteStream, ByteStream, TaskGroup
 from attrs import frozen
 
 from kube_actors.apiserver.http import serve_connection
@@ -22,11 +22,14 @@ class Servers:
     """Finds the server at a name or address. A stand-in's rule comes before a pod.
 
     ``operands`` is a host on the cluster's simulated network, if any pod runs a program.
+    ``dial_real`` connects to a real pod by a name or address. It raises ``socket.gaierror`` if the
+    cluster has no such host, and another OSError if that does not answer.
     """
 
     stand_ins: StandIns
     operands: Host | None
     tasks: TaskGroup
+    dial_real: Callable[[str, int], Awaitable[ByteStream]] | None = None
 
     def has_stand_in(self, name: str) -> bool:
         """Check whether a stand-in may answer at a host name."""
@@ -66,11 +69,14 @@ class Servers:
 async def _relay(source: Host, ip: str, port: int, client: AnyByteStream) -> None:
     """Copy bytes both ways between a client and a simulated pod, until the pod's side ends."""
     with suppress(*STREAM_ERRORS):
-        async with (
-            client,
-            await connect(source, ip, port) as pod,
-            anyio.create_task_group() as tasks,
-        ):
+        async with client:
+            await splice(await connect(source, ip, port), client)
+
+
+async def splice(pod: ByteStream, client: AnyByteStream) -> None:
+    """Copy bytes both ways until the pod's side ends, and close that."""
+    with suppress(*STREAM_ERRORS):
+        async with pod, anyio.create_task_group() as tasks:
             tasks.start_soon(_copy, client, pod)
             await _copy(pod, client)
             tasks.cancel_scope.cancel()

@@ -22,14 +22,23 @@ _getaddrinfo = socket.getaddrinfo
 _load_verify_locations = ssl.SSLContext.load_verify_locations
 _addresses: dict[str, str] = {}
 """A made-up address for each name that only the proxy may know."""
+_HEADER = os.environ.get("KUBE_ACTORS_PROXY_HEADER", "")
+"""Set beside real pods, which are reached without the proxy. It asks for stand-ins alone."""
+_real_names: dict[str, str] = {}
+"""The name that last resolved to each real address."""
 
 
 def _resolve(host: Any, *arguments: Any, **options: Any) -> Any:
     try:
-        return _getaddrinfo(host, *arguments, **options)
+        found = _getaddrinfo(host, *arguments, **options)
     except socket.gaierror:
         if not host:
             raise
+    else:
+        for ip in (str(each[4][0]) for each in found):
+            if _HEADER and isinstance(host, str) and host != ip:
+                _real_names[ip] = host.rstrip(".")
+        return found
     name = (host.decode() if isinstance(host, bytes) else host).rstrip(".")
     address = _addresses.setdefault(name, str(_FIRST_IP + len(_addresses)))
     return _getaddrinfo(address, *arguments, **options)
@@ -39,11 +48,11 @@ def _address_of(host: str) -> str:
     return str(_resolve(host, None, socket.AF_INET)[0][4][0])
 
 
-def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int) -> bool:
+def _tunnel(sock: socket.socket, host: str, port: int, proxy_port: int, header: str = "") -> bool:
     """Make a socket the end of a tunnel to a server; return False if there is no such server."""
     with closing(_SOCKET()) as tunnel:
         _connect(tunnel, ("127.0.0.1", proxy_port))
-        tunnel.sendall(f"CONNECT {host}:{port} HTTP/1.1".encode() + _HEAD_END)
+        tunnel.sendall(f"CONNECT {host}:{port} HTTP/1.1\r\n{header}".strip().encode() + _HEAD_END)
         head = b""
         while not head.endswith(_HEAD_END):
             byte = tunnel.recv(1)
@@ -64,6 +73,13 @@ def install(proxy_port: int, authority: str) -> None:
             return _connect_ex(sock, address)
         ip, port = _address_of(address[0] or "127.0.0.1"), address[1]
         hosts = [name for name, made_up in list(_addresses.items()) if made_up == ip] or [ip]
+        if _HEADER and hosts == [ip] and not ip_address(ip).is_loopback:
+            names = dict.fromkeys((_real_names.get(ip, ip), ip))
+            timeout_s = sock.gettimeout()
+            if not any(_tunnel(sock, name, port, proxy_port, _HEADER) for name in names):
+                return _connect_ex(sock, (ip, port))
+            sock.settimeout(timeout_s)
+            return 0
         timeout_s = sock.gettimeout()
         sock.settimeout(None)  # All peers are on loopback, and the outcome is needed now.
         try:

@@ -23,6 +23,7 @@ from kube_actors.cluster.kind_replacement import (
     kube_directories,
     user_kubeconfigs,
 )
+from kube_actors.host.features import NAMESPACES
 from kube_actors.node.runtimes import process
 from kube_actors.serialization import printable
 
@@ -61,7 +62,8 @@ def confine_to(kubeconfig: Path, stack: ExitStack) -> tuple[list[str], dict[str,
     if not covers:
         return [], env
     sys.stderr.write(
-        f"warning: there is no mount namespace here ({obstacle}): the client gets another $HOME, "
+        f"warning: there is no mount namespace here ({NAMESPACES.obstacle() or obstacle}): "
+        "the client gets another $HOME, "
         f"but can open these by their full paths: {', '.join(covers)}\n"
     )
     home = _substitute(Path.home(), partial(_link_home, kubeconfig), stack)

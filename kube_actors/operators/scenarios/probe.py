@@ -237,7 +237,9 @@ class Prober:
     ) -> tuple[Exemption, str] | None:
         """Say why a confirmed difference from direct creation may be no bug."""
         if calls := outside_calls(finding.record) - outside_calls(direct):
-            return NEEDS_SERVER, f"the update may need a real server: {', '.join(sorted(calls))}"
+            text = f"the update may need a real server: {', '.join(sorted(calls))}"
+            offer = "" if self._test.runtime else " (--runtime oci runs the pods' images)"
+            return NEEDS_SERVER, text + offer
         stuck = None if finding.differences else _stuck(scenario, finding.record, direct)
         is_handler = stuck is not None and stuck.sign is Sign.FAILING_HANDLER
         if is_handler and not wrote_recently(finding.record, len(scenario.steps)):

@@ -178,7 +178,7 @@ def can_fork(test: OperatorTest) -> bool:
         is_suitable = has_own_network and operator.skips_idle and not is_skipping()
     else:
         is_suitable = isinstance(operator, Program) and not operator.is_function
-    if not is_suitable or test.images:
+    if not is_suitable or test.images or test.runtime:
         return False
     # What the caller's functions do to the caller's variables would stay in the child.
     modules = (getattr(check, "__module__", "") or "" for check in (*test.expect, *test.always))

@@ -11,6 +11,7 @@ from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
+from kube_actors.host.features import NETWORK_NAMESPACES
 from kube_actors.operators.judge import Cause, Mask, find_gap
 from kube_actors.operators.plan import (
     InjectionPoint,
@@ -137,6 +138,9 @@ def default_jobs(test: OperatorTest) -> int:
     """Return the number of runs that this machine can make at once."""
     if "coverage" in sys.modules and sys.modules["coverage"].Coverage.current():
         return 1  # The lines that ran in a worker would not be counted.
+    has_own_ports = test.deployment and not test.deployment.host_network
+    if test.operator.real_time and has_own_ports and NETWORK_NAMESPACES.lack():
+        return 1  # Operators on this machine's network would take each other's ports.
     affinity = getattr(os, "sched_getaffinity", None)
     cores = len(affinity(0)) if affinity else os.cpu_count() or 1
     per_core = _RUNS_PER_CORE if test.operator.real_time else 1

@@ -14,7 +14,15 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import Change, Key, Record, State, Timing
+from kube_actors.operators.record import (
+    WARNINGS,
+    Change,
+    Key,
+    NamespacesDenied,
+    Record,
+    State,
+    Timing,
+)
 from kube_actors.operators.report import describe_loss, describe_start_failure, describe_unmet
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
@@ -98,6 +106,13 @@ def run_once(
 
 def check_start(test: OperatorTest, first: Record) -> None:
     """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
+    denials = [remark for remark in first.remarks if isinstance(remark, NamespacesDenied)]
+    failed = [each for name, each in first.violations.items() if name not in WARNINGS]
+    if denials and failed and "alive" not in first.violations and _needs_mounts(test):
+        raise StartFailure(
+            f"the operator fails without any fault: {failed[0].text}\n"
+            f"this machine may be the cause: {denials[0].text}"
+        )
     if "alive" in first.violations and first.violations["alive"].step != 0:
         if not first.exited:
             return
@@ -106,6 +121,15 @@ def check_start(test: OperatorTest, first: Record) -> None:
         first = run_once(variant(test, []), first.seed, timing=timing)
     if "alive" in first.violations and first.violations["alive"].step == 0:
         raise StartFailure(describe_start_failure(first))
+
+
+def _needs_mounts(test: OperatorTest) -> bool:
+    """Check whether the operator is to find files other than its credentials."""
+    deployment = test.deployment
+    pod = deployment.pod if deployment else None
+    has_volumes = pod and pod["spec"]["containers"][0].get("volumeMounts")
+    has_copies = any(map(test.operator.arguments.get, ("copies", "files")))
+    return bool(has_copies or has_volumes or (deployment and deployment.files))
 
 
 def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:

@@ -101,14 +101,20 @@ class StandIns:
             return HttpRule("*", status=error, headers={"retry-after": 1}, body="an injected fault")
         return rule
 
-    def exec(self, pod: str, container: str, words: Sequence[str]) -> Session | None:
-        """Return the scripted session of a command, if there is one. Raises RuntimeRefused."""
+    def exec(
+        self, pod: str, container: str, words: Sequence[str], *, is_real: bool = False
+    ) -> Session | None:
+        """Return the scripted session of a command, if there is one. Raises RuntimeRefused.
+
+        If the container ``is_real``, a command needs no rule.
+        """
         command = " ".join(words)
         rule = self._first_enabled(
             rule for rule in self._script.exec if rule.accepts(pod, container, command)
         )
         if rule is None:
-            self._note_unmatched(EXEC, command)
+            if not is_real:
+                self._note_unmatched(EXEC, command)
             return None
         if self._perform(rule, EXEC, " ".join(rule.command.split()), 200):
             raise RuntimeRefused("InjectedFault", "the connection to the container was lost")

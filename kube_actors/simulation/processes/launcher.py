@@ -18,6 +18,7 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
 from kube_actors.simulation.processes.shim import IMPORT_VARIABLES
 
 SHIM = Path(__file__).with_name("shim")
@@ -145,6 +146,8 @@ class _Template:
     def __init__(self, invocation: Invocation, env: Mapping[str, str]) -> None:
         self.control, theirs = _socket_pair()
         script = [str(_SHIM_MAIN), str(theirs.fileno()), invocation.search_path]
+        # Where a new user namespace has no capabilities, it only costs guests their user's ID.
+        script += ["no-namespaces"] * bool(NETWORK_NAMESPACES.lack() and NAMESPACES.lack())
         self.errors = tempfile.TemporaryFile()  # noqa: SIM115
         with closing(theirs):
             self.process = subprocess.Popen(

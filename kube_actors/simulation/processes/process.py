@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 import anyio
 from attrs import frozen
 
+from kube_actors.host.features import NAMESPACES
 from kube_actors.simulation.files import FileSystem
 from kube_actors.simulation.network import (
     Cancellable,
@@ -32,6 +33,8 @@ CPU_S = 20.0
 _TRANSCRIPT_MAX: Final = 4 << 20
 """The bytes of messages up to which a guest can be replayed."""
 _KILLED: Final = 137
+_NO_MOUNTS: Final = "there is no mount namespace"
+"""The start of the note of a guest that could not mount its volumes."""
 
 
 @frozen
@@ -295,7 +298,8 @@ class GuestProcess:
             case "lock-waiters", count:
                 self._locks.add(count)
             case "note", text:
-                self._hooks.note(text)
+                lack = NAMESPACES.lack() if text.startswith(_NO_MOUNTS) else None
+                self._hooks.note(str(lack._replace(reason=text)) if lack else text)
             case "line", number if self._hooks.line:
                 self._hooks.line(number)
             case "exit", code, description:

@@ -10,4 +10,5 @@ if __name__ == "__main__":
     sys.path[:] = [entry for entry in sys.path if os.path.abspath(entry) != folder]
     package = sys.modules["_guest_shim"] = types.ModuleType("_guest_shim")
     package.__path__ = [folder]
-    importlib.import_module("_guest_shim.template").serve(int(sys.argv[1]), sys.argv[2])
+    template = importlib.import_module("_guest_shim.template")
+    template.serve(int(sys.argv[1]), sys.argv[2], "no-namespaces" not in sys.argv[3:])

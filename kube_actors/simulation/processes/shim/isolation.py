@@ -23,9 +23,9 @@ _MACHINES = {"x86_64": (0xC000003E, 42, 44, 49), "aarch64": (0xC00000B7, 203, 20
 """The audit architecture, and the numbers of ``connect``, ``sendto`` and ``bind``."""
 
 
-def leave_network() -> None:
+def leave_network(has_namespaces: bool) -> None:
     """Isolate this process and its future children, as far as the system allows."""
-    for step in (_enter_namespace, _filter_calls):
+    for step in (_enter_namespace, _filter_calls) if has_namespaces else (_filter_calls,):
         with suppress(ImportError, AttributeError, KeyError, OSError):
             import ctypes
 

@@ -31,12 +31,12 @@ _TEST_MODULES = ("unittest", "doctest")
 _real_fork = os.fork
 
 
-def serve(descriptor: int, search_path: str) -> None:
+def serve(descriptor: int, search_path: str, has_namespaces: bool) -> None:
     """Fork a guest for each channel that arrives on the socket ``descriptor``, until it closes."""
     control = _socket.socket(fileno=descriptor)
     os.set_inheritable(descriptor, False)
     gc.disable()
-    leave_network()
+    leave_network(has_namespaces)
     for module in (hashes, interception, entropy, descriptors, sockets, processes, signals):
         module.install()
     # These import ssl, asyncio and logging, which must find the replacements above.

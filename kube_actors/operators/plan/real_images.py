@@ -1,0 +1,69 @@
+"""What changes in a test whose pods run their real images."""
+
+from collections.abc import Iterable
+from contextlib import closing, suppress
+from typing import Final
+
+from kube_actors.api import Object
+from kube_actors.host.features import NAMESPACES, NFTABLES, OCI_RUNTIME, oci_program
+from kube_actors.node import images
+from kube_actors.operators.deployment import Deployment
+from kube_actors.operators.runners import Operator
+
+VARYING_FIELDS: Final = tuple(
+    f"pods.status.*ontainerStatuses*.{name}" for name in ("restartCount", "lastState.*")
+)
+"""How often a real container exits before what it needs is up depends on the timing alone."""
+_NO_SCHEDULER: Final = "kube-actors-operator"
+
+
+def check_runtime(
+    operator: Operator, deployment: Deployment | None, nodes: int, runtime: str
+) -> None:
+    """Raise ValueError if such a test cannot run real images, or this machine cannot."""
+    if runtime not in images.IMAGE_RUNTIMES:
+        raise ValueError(f"expected one of {', '.join(images.IMAGE_RUNTIMES)}, got {runtime!r}")
+    if operator.pace != 1:
+        raise ValueError("real pods do not follow a faster clock: leave out --pace")
+    if deployment and deployment.host_network:
+        raise ValueError("the operator must be on the pods' network: leave out --host-network")
+    if nodes < 1:
+        raise ValueError("real pods need at least one node")
+    for feature in (NAMESPACES, OCI_RUNTIME, NFTABLES):
+        if obstacle := feature.obstacle():
+            raise ValueError(f"real pods beside an operator need {feature.name}: {obstacle}")
+    if not oci_program(runtime):
+        raise ValueError(f"{runtime} is not installed: oci takes the one that is")
+
+
+def unscheduled(obj: Object, own_pod: Object | None) -> Object:
+    """Keep the object that stands for the operator's pod off the nodes; return others as is."""
+    if own_pod and obj["kind"] == "Pod" and obj["metadata"] == own_pod["metadata"]:
+        return obj | {"spec": obj["spec"] | {"schedulerName": _NO_SCHEDULER}}
+    return obj
+
+
+def starting_objects(objects: Iterable[Object]) -> list[Object]:
+    """Leave out the pods and workloads that start no container, such as the operator's own."""
+
+    def is_idle(spec: object) -> bool:
+        return isinstance(spec, dict) and (
+            spec.get("replicas") == 0 or spec.get("schedulerName") == _NO_SCHEDULER
+        )
+
+    return [obj for obj in objects if not is_idle(obj.get("spec"))]
+
+
+def stored_id(name: str) -> str:
+    """Return the ID of an image in the store, or ""."""
+    if (image := images.ImageStore().open(name)) is None:
+        return ""
+    with closing(image):
+        return image.id
+
+
+def current_id(name: str) -> str:
+    """Return the ID that an image has once the store has Docker's or Podman's latest, or ""."""
+    with suppress(images.BadImage):
+        images.Fetch(images.ImageStore(), name).from_engine()
+    return stored_id(name)

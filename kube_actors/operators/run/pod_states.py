@@ -1,0 +1,54 @@
+"""What the status of a real pod means for a run. Pure."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from kube_actors.api import Object
+
+_NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+_NO_START: Final = ("CreateContainerError", "RunContainerError", "StartError")
+_ON_ITS_WAY: Final = ("ContainerCreating", "PodInitializing")
+_RESTARTS_MAX: Final = 2
+
+
+def container_statuses(pod: Object) -> Iterator[Object]:
+    """Yield the statuses of a pod's init containers, and then those of its containers."""
+    for name in ("initContainerStatuses", "containerStatuses"):
+        yield from (pod.get("status") or {}).get(name) or ()
+
+
+def transition(pod: Object) -> str:
+    """Name what a pod is in the middle of, and will finish by itself; "" if it is at rest."""
+    status = pod.get("status") or {}
+    if not pod["spec"].get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
+        return ""
+    if "deletionTimestamp" in pod["metadata"]:
+        return "stopping"
+    waits = (each.get("state", {}).get("waiting") for each in container_statuses(pod))
+    if any(wait.get("reason") not in _ON_ITS_WAY for wait in waits if wait):
+        return ""
+    conditions = {each["type"]: each["status"] for each in status.get("conditions") or ()}
+    if conditions.get("ContainersReady") != "True":
+        return "starting"
+    return "" if pod["spec"].get("restartPolicy", "Always") == "Always" else "working"
+
+
+def image_problem(pod: Object, one_user: str = "") -> str:
+    """Describe an image of a pod that cannot be had or started; "" if there is none.
+
+    ``one_user`` says why containers cannot change their user, which may explain a crash loop.
+    """
+    for container in container_statuses(pod):
+        subject = f"the image {container.get('image')} of the pod {pod['metadata']['name']}"
+        states = (*container.get("state", {}).values(), *container.get("lastState", {}).values())
+        for state in states:
+            reason = state.get("reason")
+            why = state.get("message") or reason
+            if reason in _NO_IMAGE:
+                advice = "build it, log in to its registry, or give it an entry in --images"
+                return f"{subject} cannot be had: {why}: {advice}"
+            if reason in _NO_START:
+                return f"{subject} cannot be started: {why}"
+            if one_user and state.get("exitCode") and container["restartCount"] >= _RESTARTS_MAX:
+                return f"{subject} keeps failing, perhaps for lack of subordinate IDs: {one_user}"
+    return ""

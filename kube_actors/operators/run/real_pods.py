@@ -1,0 +1,151 @@
+"""The real pods of one run: the operator's way to them, their images, and when they are at rest."""
+
+import math
+import socket
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from functools import partial
+from ipaddress import ip_address, ip_network
+from typing import Any, Final
+
+import anyio
+from anyio.abc import ByteStream, TaskGroup
+
+from kube_actors.actor import ActorError
+from kube_actors.api import Object
+from kube_actors.cluster import Cluster
+from kube_actors.host import has_other_ids, real_time_only
+from kube_actors.host.features import SUBORDINATE_IDS
+from kube_actors.node.runtimes import ImageSpec, ImageState, Session, SessionConfig
+from kube_actors.operators.plan import ImageUnusable
+from kube_actors.operators.record import Record
+from kube_actors.operators.run.observer import Observer
+from kube_actors.operators.run.pod_states import container_statuses, image_problem, transition
+from kube_actors.operators.runners import RealNetwork
+from kube_actors.operators.stand_ins import StandIns
+from kube_actors.outbound import connect_tcp
+
+_TRANSITION_S: Final = 120.0
+"""A pod that takes longer to start, to stop or to complete is not waited for any more."""
+_LOOK_S: Final = 0.25
+_DOMAIN: Final = "cluster.local"
+_NOT_MAPPED: Final = "run this below `unshare --map-auto --map-root-user`"
+
+
+class RealPods:
+    """Follows the pods on a cluster's real nodes, and notes their images in the record."""
+
+    def __init__(self, cluster: Cluster, observer: Observer, record: Record) -> None:
+        self._cluster, self._observer = cluster, observer
+        self._images = record.images = dict[str, str]()
+        self._began_s: dict[tuple[str, str], float] = {}
+        """When each pod's transition was first seen, on a clock that stands during pulls."""
+        self._is_pulling = False
+
+    async def admit(self, tasks: TaskGroup, namespace: str) -> RealNetwork:
+        """Open the pods' network to an operator, for as long as ``tasks`` run. Raises OSError."""
+        wiring = self._cluster.wiring
+        assert wiring.fabric
+        entry = await wiring.admit_clients(tasks, self._cluster.client)
+        return RealNetwork(
+            entry, wiring.fabric.address, wiring.name_servers[0], _searches(namespace)
+        )
+
+    async def dial(self, namespace: str, host: str, port: int) -> ByteStream:
+        """Connect to a pod or Service as ``Servers.dial_real`` does, for a pod of ``namespace``."""
+        assert self._cluster.wiring.fabric
+        cidrs = list(map(ip_network, self._cluster.wiring.fabric.routes))
+        for record in await self._resolve(namespace, host):
+            with suppress(ValueError):  # It may be an alias.
+                if any(ip_address(record) in cidr for cidr in cidrs):
+                    return await connect_tcp(record, port)
+        raise socket.gaierror(f"the cluster has no host {host}")
+
+    async def _resolve(self, namespace: str, host: str) -> tuple[str, ...]:
+        with suppress(ValueError):
+            return (str(ip_address(host)),)
+        host = host.rstrip(".")
+        for name in (*(f"{host}.{domain}" for domain in _searches(namespace)), host):
+            with suppress(ActorError):
+                if name.endswith(_DOMAIN) and (records := await self._cluster.resolve(name)):
+                    return records
+        return ()
+
+    def script_exec(self, stand_ins: StandIns) -> None:
+        """Let the stand-ins' rules answer ``exec`` before a container does."""
+        for machine in self._cluster.faults.machines.values():
+            runtime: Any = machine.runtime
+            if runtime is not None:
+                runtime.open_session = partial(self._open_session, stand_ins, runtime.open_session)
+
+    @asynccontextmanager
+    async def _open_session(
+        self, stand_ins: StandIns, open_real: Any, container_id: str, config: SessionConfig
+    ) -> AsyncIterator[Session]:
+        names = (
+            (pod["metadata"]["name"], container["name"])
+            for pod in self._pods()
+            for container in container_statuses(pod)
+            if container.get("containerID", "").endswith(f"//{container_id}")
+        )
+        target = next(names, None) if config.command else None
+        if target and (scripted := stand_ins.exec(*target, config.command, is_real=True)):
+            yield scripted
+            return
+        real: AbstractAsyncContextManager[Session] = open_real(container_id, config)
+        async with real as session:
+            yield session
+
+    def are_changing(self) -> bool:
+        """Check whether an image is being pulled, or a pod is starting, stopping or completing."""
+        now_s = self._observer.elapsed_s - self._observer.pulled_s
+        current = ((pod["metadata"]["uid"], transition(pod)) for pod in self._pods())
+        self._began_s = {each: self._began_s.get(each, now_s) for each in current if each[1]}
+        latest_s = max(self._began_s.values(), default=-math.inf)
+        return self._is_pulling or now_s < latest_s + _TRANSITION_S
+
+    async def follow(self) -> None:
+        """Keep the clock from jumping during pulls, until cancelled. Raises ImageUnusable."""
+        observer = self._observer
+        one_user = "" if has_other_ids() else SUBORDINATE_IDS.obstacle() or _NOT_MAPPED
+        while True:
+            changed = observer.next_change("pods", "events")
+            for pod in self._pods():
+                if problem := image_problem(pod, one_user):
+                    raise ImageUnusable(problem)
+                for container in container_statuses(pod):
+                    _, is_real, digest = container.get("imageID", "").rpartition("sha256:")
+                    if is_real:
+                        self._images[container["image"]] = is_real + digest
+            if self._has_pull():
+                await self._await_pulls()
+            # A node that only asks Docker or Podman for an image does not say so.
+            with anyio.move_on_after(4 * _LOOK_S if self.are_changing() else None):
+                await changed.wait()
+
+    async def _await_pulls(self) -> None:
+        self._is_pulling = True
+        with real_time_only():
+            while self._has_pull():
+                began_s = anyio.current_time()
+                await anyio.sleep(_LOOK_S)
+                self._observer.pulled_s += anyio.current_time() - began_s
+        self._is_pulling = False
+
+    def _has_pull(self) -> bool:
+        runtimes = [each.runtime for each in self._cluster.faults.machines.values() if each.runtime]
+        return any(
+            runtime.image(pod["metadata"]["uid"], ImageSpec(each["image"], "command" in each)).state
+            is ImageState.PULLING
+            for pod in self._pods()
+            if transition(pod) == "starting"
+            for each in (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"])
+            for runtime in runtimes
+        )
+
+    def _pods(self) -> list[Object]:
+        return [obj for key, obj in self._observer.objects.items() if key[:2] == ("", "pods")]
+
+
+def _searches(namespace: str) -> tuple[str, ...]:
+    return f"{namespace}.svc.{_DOMAIN}", f"svc.{_DOMAIN}", _DOMAIN

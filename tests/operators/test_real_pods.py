@@ -1,0 +1,180 @@
+"""``kube-actors test --runtime oci``: an operator beside the real containers of its pods."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kube_actors.faults import Traced
+from kube_actors.node.images import ImagePolicy, ImageStore, load
+from kube_actors.operators import Command, InvalidTest, OperatorTest, Record
+from kube_actors.operators.judge import outside_calls
+from kube_actors.operators.record import Moment
+from kube_actors.operators.run.pod_states import image_problem, transition
+from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.run_cache.fingerprint import fingerprint
+from tests.node.real.archives import busybox, layout, saved, tar
+
+OPERATOR = Path(__file__).with_name("site_operator.py")
+SITE = "{apiVersion: v1, kind: ConfigMap, metadata: {name: main, labels: {site: a}}, data: {%s}}"
+READY = "{kind: ConfigMap, metadata: {name: report}, data: {state: ready}}"
+DEPLOYMENT = """
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: operator}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: operator}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
+subjects: [{kind: ServiceAccount, name: operator}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: operator}
+spec:
+  selector: {matchLabels: {app: operator}}
+  template:
+    metadata: {labels: {app: operator}}
+    spec:
+      serviceAccountName: operator
+      containers:
+      - name: manager
+        image: never-built:1
+        env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+"""
+
+
+def store_image(directory: Path, *layers: bytes, **config: Any) -> None:
+    archive = saved(directory / "site.tar", layout("docker.io/library/site:1", *layers, **config))
+    load(ImageStore(), archive)
+    archive.unlink()
+
+
+@pytest.fixture
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The working directory, with an image store of its own and no engine that could be asked."""
+    monkeypatch.setenv("KUBE_ACTORS_IMAGES", str(tmp_path / "store"))
+    (tmp_path / "work").mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    Path("deploy.yaml").write_text(DEPLOYMENT)
+    Path("ready.yaml").write_text(READY)
+    return tmp_path
+
+
+@pytest.fixture
+def server_image(project: Path) -> None:
+    """A server that takes longer to start than the operator has to converge."""
+    script = b"#!/bin/sh\necho; %s; cat /tmp/state || echo empty\n"
+    scripts = tar(
+        ("www/cgi-bin/init", script % b"echo ready >/tmp/state"),
+        ("www/cgi-bin/state", script % b":"),
+    )
+    store_image(project, busybox(), scripts, Cmd=["sh", "-c", "sleep 12; httpd -f -h /www"])
+
+
+def search(*options: str, image: str = "site:1") -> "subprocess.CompletedProcess[str]":
+    command = [sys.executable, "-m", "kube_actors", "test", "--runtime", "oci", "--no-cache"]
+    command += ["--python", str(OPERATOR), "--from", "deploy.yaml", "--expect", "ready.yaml"]
+    command += ["--step", SITE % f"image: '{image}'", "--schedules", "1", "--settle", "5"]
+    return subprocess.run([*command, *options], capture_output=True, text=True, check=False)
+
+
+@pytest.mark.system("runc", "busybox", "nft")
+@pytest.mark.usefixtures("server_image")
+@pytest.mark.parametrize("is_mended", [False, True])
+def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_mended: bool) -> None:
+    crash = "crash-after,step=1,verb=create,resource=configmaps,nth=1"
+    result = search("--inject", crash, "--env", f"MENDED={'1' * is_mended}")
+    assert result.returncode == (0 if is_mended else 1), result.stdout + result.stderr
+    assert "runs as a command, not on virtual time" in result.stdout
+    if not is_mended:
+        assert re.search("found expect: .*empty", result.stderr)
+        assert re.search("replay: kube-actors test .*--runtime oci.* --inject", result.stdout)
+        assert re.search(r'(?s)Program\(.*runtime="oci"', result.stdout)
+
+
+@pytest.mark.system("runc", "busybox", "nft")
+def test_an_image_that_cannot_start_is_no_finding(project: Path) -> None:
+    store_image(project, tar(("data", b"")), Cmd=["/server"])
+    result = search("--runs", "0")
+    assert result.returncode == 2, result.stdout + result.stderr
+    assert "the image site:1 of the pod site cannot be started" in result.stderr
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="commands need Linux")
+@pytest.mark.parametrize(
+    ("pace", "options", "message"),
+    [
+        (1, {"runtime": "cri"}, "expected one of oci, runc, crun"),
+        (2, {"runtime": "oci"}, "leave out --pace"),
+        (1, {"runtime": "oci", "nodes": 0}, "at least one node"),
+    ],
+)
+def test_what_real_pods_cannot_have_is_rejected(pace: int, options: Any, message: str) -> None:
+    with pytest.raises(InvalidTest, match=message):
+        OperatorTest(Command("true", pace=pace, skip_idle=False), **options)
+
+
+@pytest.mark.skipif(os.name != "posix", reason="the image store needs POSIX")
+def test_the_cache_forgets_runs_when_an_image_changes(
+    project: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kube_actors.node.images.Fetch.from_engine", lambda self: None)
+    test = OperatorTest(Command("true", skip_idle=False))
+    test.image_policy = ImagePolicy(fetched=frozenset({"site:1"}))
+    store_image(project, tar(("version", b"1")))
+    before, (image_id,) = fingerprint(test, ()), ImageStore().names().values()
+    Cache(project / "cache").save("slot", Record(0, images={"site:1": image_id}))
+    assert Cache(project / "cache").load("slot")
+    store_image(project, tar(("version", b"2")))
+    assert fingerprint(test, ()) != before
+    assert Cache(project / "cache").load("slot") is None
+
+
+def test_exec_excuses_a_difference_only_in_simulated_pods() -> None:
+    moments = [Moment(0, 1, Traced(at_s=0, verb="create", resource="pods/exec", code=101))]
+    assert outside_calls(Record(0, moments=moments)) == {"pods/exec"}
+    assert outside_calls(Record(0, moments=moments, images={})) == set()
+
+
+def pod(state: Any, *, ready: bool = False, restarts: int = 0, **spec: Any) -> Any:
+    container = {"image": "db:1", "state": state, "restartCount": restarts}
+    conditions = [{"type": "ContainersReady", "status": str(ready)}]
+    return {
+        "metadata": {"name": "db"},
+        "spec": {"nodeName": "node-1", **spec},
+        "status": {"containerStatuses": [container], "conditions": conditions},
+    }
+
+
+RUNNING: Any = {"running": {}}
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        (pod({"waiting": {"reason": "ContainerCreating"}}), "starting"),
+        (pod(RUNNING), "starting"),
+        (pod(RUNNING, nodeName=""), ""),
+        (pod({"waiting": {"reason": "CrashLoopBackOff"}}), ""),
+        (pod(RUNNING, ready=True), ""),
+        (pod(RUNNING, ready=True, restartPolicy="Never"), "working"),
+        (pod(RUNNING, ready=True) | {"metadata": {"deletionTimestamp": "now"}}, "stopping"),
+    ],
+)
+def test_a_run_waits_only_for_pods_that_go_on_by_themselves(given: Any, expected: str) -> None:
+    assert transition(given) == expected
+
+
+def test_a_crash_loop_is_the_machines_only_where_containers_have_one_user() -> None:
+    crashing = pod({"terminated": {"exitCode": 1, "reason": "Error"}}, restarts=2)
+    assert image_problem(crashing) == ""
+    assert image_problem(crashing, "no range").endswith("subordinate IDs: no range")
+    assert "db:1 of the pod db cannot be had" in image_problem(
+        pod({"waiting": {"reason": "ErrImagePull"}})
+    )
