@@ -7,7 +7,7 @@ code that makes a run nor that which shows the result.
 from kube_actors.operators.judge import exemptions
 from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.causes import Cause
-from kube_actors.operators.judge.comparison import Loss, Mask, loss
+from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.drift import DRIFT, Drift, is_repaired
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
@@ -32,6 +32,7 @@ from kube_actors.operators.judge.goal import (
     without_probes,
     wrote_recently,
 )
+from kube_actors.operators.judge.losses import Loss, loss
 from kube_actors.operators.judge.names import Names
 from kube_actors.operators.judge.paths import (
     ORACLE,

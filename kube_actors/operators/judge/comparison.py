@@ -1,4 +1,4 @@
-"""Comparison of the final states of runs, without the values that differ between any two. Pure.
+"""The ``Mask``: which values differ between any two runs, and so are not compared. Pure.
 
 Values that a run issued are recognized by ``provenance``, and histories by ``histories``. The rest
 is learned from the fault-free runs. Objects with generated names are matched by owner and shape.
@@ -7,71 +7,35 @@ is learned from the fault-free runs. Objects with generated names are matched by
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from fnmatch import fnmatchcase
 from itertools import pairwise
-from typing import Any, NamedTuple
 
 import attrs
 from attrs import Factory, evolve, frozen
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
-from kube_actors.campaign import Exempted, Exemption
-from kube_actors.operators.judge.bookkeeping import incomparable_results, is_redundant
+from kube_actors.campaign import Exempted
+from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.copies import Copies, diverged_copies, find_copies
-from kube_actors.operators.judge.exemptions import (
-    BOOKKEEPING,
-    HISTORY,
-    IGNORED,
-    ISSUED,
-    LAPSED,
-    OPAQUE_FILE,
-    VARIES,
-)
-from kube_actors.operators.judge.goal import GOOD_CONDITIONS
-from kube_actors.operators.judge.histories import Histories, find_histories, is_log
+from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.provenance import Issued, is_assigned
 from kube_actors.operators.judge.repeats import Lists
+from kube_actors.operators.judge.view import RULES, View, is_compared
 from kube_actors.operators.record import (
     COUNT,
-    EMPTY_FILE,
-    LOG_FILE,
-    VOLUME_FILES,
     Change,
     Difference,
     Fields,
     Key,
     Record,
     State,
-    clock_of,
     differing,
-    field_rank,
-    fields_of,
-    is_custom,
-    is_successful_write,
-    is_write,
-    key_of,
-    mask_volatile,
     written,
 )
 
-_RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, VARIES)
-"""The exemptions that apply to a field, in the order in which they get the credit for it."""
 _IDENTITY = re.compile(r"\.metadata\.(uid|creationTimestamp|ownerReferences\[\d+\]\.uid)$")
 """These differ in every object of every run, and no operator can choose them."""
-_CONDITION = re.compile(r"\.status\.conditions\[(\w+)\]")
-_UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
-_UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
-"""Addresses and revisions differ between runs, so they must not decide the order of a list."""
-_KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
-_COPIED_TYPE = re.compile(r'(?<=^\{)"kind":"\w+","apiVersion":"[^"]+",(?="metadata":\{.*"uid":)')
-"""client-go keeps the type of an object from a list, and clears that of one from a watch."""
-_AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
-_WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
 _BACK_OFF = 2.1
-_ALIASED_MIN = 5
-"""A shorter generated name is not replaced inside values, where it may occur by chance."""
 
 
 @frozen
@@ -142,8 +106,8 @@ class Mask:
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields that end differently, with each run's value; "" if it is absent."""
         resources = {resource for record in records for resource in written(record)}
-        comparison = _Comparison(self, records, resources)
-        final_states = comparison.final_states(_RULES)
+        comparison = Comparison(self, records, resources)
+        final_states = comparison.final_states(RULES)
         varying = {}
         for key in sorted({key for state in final_states for key in state}):
             if len({len(state[key]) for state in final_states}) > 1:
@@ -152,7 +116,7 @@ class Mask:
             paths = {
                 difference.path
                 for run in range(1, len(records))
-                for difference in comparison.of_alias(key, final_states, run, 0, _RULES)
+                for difference in comparison.of_alias(key, final_states, run, 0, RULES)
             }
             for path in sorted(paths):
                 values = [
@@ -177,7 +141,7 @@ class Mask:
         self, record: Record, expected: Record, resources: Collection[str]
     ) -> list[Difference]:
         """List the ``differences`` between two runs' ends that their records do not explain."""
-        return _Comparison(self, (record, expected), resources).differences(_RULES)
+        return Comparison(self, (record, expected), resources).differences(RULES)
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
         """List the ``differences`` between the ends of two runs of one scenario.
@@ -207,7 +171,7 @@ class Mask:
         """Check whether a change alters anything that is compared."""
         if change.before is None or change.after is None:
             return True
-        view = _View(self, {change.key: change.after})
+        view = View(self, {change.key: change.after})
         return view.fields(change.key, change.before) != view.fields(change.key, change.after)
 
     @accepts_old_keywords
@@ -223,15 +187,15 @@ class Mask:
         for difference in differences:
             paths[difference.key].add(difference.path)
 
-        def effect(view: _View, key: Key, obj: Object | None) -> Fields:
+        def effect(view: View, key: Key, obj: Object | None) -> Fields:
             fields = view.fields(key, obj) | {COUNT: 1} if obj else {}
             compared = paths[view.aliases[key]] if differences else fields
             return {path: value for path, value in fields.items() if path in compared}
 
         def changes(run: Record) -> Iterator[tuple[Change, str]]:
-            view = _View(self, run.objects)
+            view = View(self, run.objects)
             for change in run.changes:
-                if _is_compared(change.key, resources):
+                if is_compared(change.key, resources):
                     after = effect(view, change.key, change.after)
                     if after != effect(view, change.key, change.before):
                         yield change, repr((view.aliases[change.key], after))
@@ -258,9 +222,9 @@ class Mask:
             first_s, last_s = changes[0][0], changes[-1][0]
             # Flattening is costly, and most objects change in one burst that ended long before.
             is_burst = step_ends_s[step] - last_s >= _BACK_OFF * (last_s - first_s)
-            if len(changes) < 3 or is_burst or not _is_compared(key, resources):
+            if len(changes) < 3 or is_burst or not is_compared(key, resources):
                 continue
-            view = view or _View(self, record.objects)
+            view = view or View(self, record.objects)
             change_times = defaultdict(list)
             for at_s, before, after in changes:
                 for path in differing(view.fields(key, before), view.fields(key, after)):
@@ -283,14 +247,14 @@ def exempted_differences(
     mask: Mask, record: Record, expected: Record, resources: Collection[str]
 ) -> Iterator[Exempted]:
     """Yield each difference that ``Mask.between`` leaves out, with the first rule that hides it."""
-    comparison = _Comparison(mask, (record, expected), resources)
+    comparison = Comparison(mask, (record, expected), resources)
     remaining = {
         f"{key} {path}" for key, path, *_ in comparison.differences(()) if not _IDENTITY.match(path)
     }
-    for count, rule in enumerate(_RULES, 1):
+    for count, rule in enumerate(RULES, 1):
         if not remaining:
             return
-        visible = {f"{key} {path}" for key, path, *_ in comparison.differences(_RULES[:count])}
+        visible = {f"{key} {path}" for key, path, *_ in comparison.differences(RULES[:count])}
         yield from (Exempted(rule, field) for field in sorted(remaining - visible))
         remaining = visible
 
@@ -299,212 +263,6 @@ def is_checked(mask: Mask, change: Change, objects: State) -> bool:
     """Check whether a mask leaves anything to compare of a change to one of a run's ``objects``."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
     return f"{alias} {COUNT}" not in mask.learned and mask.matters(change)
-
-
-class _Comparison:
-    """The ends of several runs, compared under some of the ``_RULES``."""
-
-    def __init__(self, mask: Mask, records: Sequence[Record], resources: Collection[str]) -> None:
-        self._mask = mask
-        self._records = records
-        self._resources = resources
-        self._histories = find_histories(records, resources, mask.given)
-        self._issued = [Issued(record, mask.names) for record in records]
-
-    def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
-        """Group each run's compared fields by alias, which several generated names may share."""
-        states = []
-        for record in self._records:
-            view = _View(self._mask, record.end, self._histories, rules, clock_of(record.end))
-            by_alias: dict[Key, list[Fields]] = defaultdict(list)
-            for key, obj in record.end.items():
-                alias = view.aliases[key]
-                varies = VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
-                if _is_compared(key, self._resources) and not varies:
-                    by_alias[alias].append(view.fields(key, obj))
-            states.append(by_alias)
-        return states
-
-    def differences(self, rules: Collection[Exemption]) -> list[Difference]:
-        """List how the first of two runs differs from the second, the likeliest causes first."""
-        actual, expected = states = self.final_states(rules)
-        ranked = []
-        for key in sorted(actual | expected):
-            owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
-            if len(actual[key]) != len(expected[key]):
-                differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]
-            else:
-                differences = list(self.of_alias(key, states, 0, 1, rules))
-            for difference in differences:
-                path = difference.path
-                rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
-                ranked.append((rank, difference))
-        ranked.sort(key=lambda pair: pair[0])
-        return [difference for _, difference in ranked]
-
-    def of_alias(
-        self,
-        key: Key,
-        states: Sequence[Mapping[Key, list[Fields]]],
-        run: int,
-        other: int,
-        rules: Collection[Exemption],
-    ) -> Iterator[Difference]:
-        """Pair up the objects that have an alias in two runs, and yield the fields that differ."""
-        issued, given = self._issued, self._mask.given
-        for fields, expected in _match_objects(states[run][key], states[other][key]):
-            ends = (fields, self._records[run]), (expected, self._records[other])
-            for path in differing(fields, expected):
-                difference = Difference(key, path, fields.get(path), expected.get(path))
-                if LAPSED in rules and _has_lapsed(key, path, ends):
-                    continue
-                if OPAQUE_FILE in rules and _is_unused_log(difference):
-                    continue
-                if not (ISSUED in rules and issued[run].explains(difference, issued[other], given)):
-                    yield difference
-
-
-class _View:
-    """One run's objects, without the names and fields that a ``Mask`` ignores."""
-
-    def __init__(
-        self,
-        mask: Mask,
-        objects: State,
-        histories: Histories | None = None,
-        rules: Collection[Exemption] = _RULES,
-        clock_s: int | None = None,
-    ) -> None:
-        self._mask = mask
-        self._clock_s = clock_s
-        self._hides_issued = ISSUED in rules
-        self._hides_ignored = IGNORED in rules
-        self._hides_bookkeeping = BOOKKEEPING in rules
-        self._hides_history = HISTORY in rules
-        self._hides_varying = VARIES in rules
-        self._histories = (histories or {}) if self._hides_history else {}
-        self.aliases = {
-            key: alias._replace(name="*") if key.resource in mask.nameless else alias
-            for key, alias in mask.names.aliases(objects).items()
-        }
-        self._renamed = {
-            key.name: alias.name
-            for key, alias in self.aliases.items()
-            if key.name != alias.name and len(key.name) >= _ALIASED_MIN
-        }
-        longest_first = sorted(self._renamed, key=len, reverse=True)
-        self._generated = re.compile("|".join(map(re.escape, longest_first)) or "(?!)")
-        self._maps = tuple(field[:-1] for field in mask.learned if field.endswith(".*"))
-        self._texts: dict[str, str] = {}
-
-    def fields(self, key: Key, obj: Object) -> Fields:
-        """Flatten an object to normalized values by path, without the fields that are ignored."""
-        mask = self._mask
-        alias = self.aliases[key]
-        normal = self._normalize(obj, key.resource, "")
-        ignored = mask.ignored if self._hides_ignored else ()
-        compared = {}
-        for path, value in sorted(fields_of(normal), key=lambda field: field[0]):
-            if self._hides_issued and is_assigned(key, path):
-                continue
-            if self._hides_bookkeeping and is_redundant(path):
-                continue
-            field = f"{alias} {path}"
-            if self._hides_varying and (field in mask.learned or field.startswith(self._maps)):
-                continue
-            if not any(fnmatchcase(key.resource + path, pattern) for pattern in ignored):
-                compared[path] = value
-        return compared
-
-    def _normalize(self, value: Any, resource: str, path: str) -> Any:
-        """Replace volatile values with ``*``, and sort the lists whose order has no meaning."""
-        if history := self._histories.get((resource, path)):
-            value = history.latest(value)
-        if isinstance(value, dict):
-            normal: dict[str, Any] = {}
-            for name, item in value.items():
-                alias = self._normalize(name, "", "")
-                while alias in normal:  # Several generated keys have the same alias.
-                    alias += "'"
-                normal[alias] = self._normalize(item, resource, f"{path}.{name}")
-            return normal
-        if isinstance(value, list):
-            # Outside a status a history may be a ledger, whose newest line must not get lost.
-            may_be_log = self._hides_history and (not history or path.startswith(".status."))
-            if may_be_log and is_log(value, path, self._mask.given):
-                return "*"
-            items = [self._normalize(item, resource, f"{path}[]") for item in value]
-            is_unordered = self._hides_history and _UNORDERED.search(path)
-            return sorted(items, key=_sort_key) if is_unordered else items
-        if isinstance(value, str):
-            return self._normalize_text(value)
-        is_issued = self._hides_issued and self._without_volatile(str(value)) == "*"
-        return "*" if is_issued else value
-
-    def _without_volatile(self, text: str) -> str:
-        return mask_volatile(text, self._mask.given, self._clock_s)
-
-    def _normalize_text(self, text: str) -> str:
-        if text not in self._texts:
-            normal = text
-            if self._hides_bookkeeping:
-                normal = _COPIED_TYPE.sub("", _KOPF_RETRIES.sub("*", normal))
-            if self._hides_issued:
-                normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
-                normal = self._without_volatile(normal)
-            self._texts[text] = normal
-        return self._texts[text]
-
-
-def _sort_key(item: Any) -> tuple[str, str]:
-    return _UNSORTABLE.sub("", repr(item)), repr(item)
-
-
-def _is_unused_log(difference: Difference) -> bool:
-    """Check for a log in which only one run had something to write."""
-    key, _, actual, expected = difference
-    return key.resource == VOLUME_FILES and {actual, expected} == {EMPTY_FILE, LOG_FILE}
-
-
-def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
-    """Check for a field of a condition that one run has set and cleared, and the other never set.
-
-    A condition such as Progressing ends as False if it was ever true. One such as Ready does not
-    lapse: False is a failure. Those that the cluster's own controllers set are not the operator's.
-    """
-    if not (condition := _CONDITION.match(path)):
-        return False
-    status = f"{condition[0]}.status"
-    if {fields.get(status) for fields, _ in ends} != {"False", None}:
-        return False
-    (record,) = (record for fields, record in ends if status in fields)
-    writes = (line.resource for line in record.lines if is_write(line))
-    if not is_custom(key) and f"{key.resource}/status" not in writes:
-        return True
-    return condition[1] not in GOOD_CONDITIONS and any(
-        (status, "True") in fields_of(change.before)
-        for change in record.changes
-        if all(map(fnmatchcase, change.key, key))
-    )
-
-
-def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
-    """Match the objects of one alias: equal ones first, then by owner, then by similarity."""
-    candidates = list(expected)
-    unmatched = []
-    for fields in actual:
-        if fields in candidates:
-            candidates.remove(fields)
-        else:
-            unmatched.append(fields)
-    for fields in unmatched:
-        distances = [_distance(fields, other) for other in candidates]
-        yield fields, candidates.pop(distances.index(min(distances)))
-
-
-def _distance(fields: Fields, other: Fields) -> tuple[bool, int]:
-    paths = differing(fields, other)
-    return any(path.startswith(".metadata.ownerReferences") for path in paths), len(paths)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:
@@ -526,37 +284,3 @@ def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tup
             for other_key, other_path in maps
         )
     ]
-
-
-def _is_compared(key: Key, resources: Collection[str]) -> bool:
-    is_authority = key.resource == "configmaps" and key.name in _AUTHORITIES
-    return key.resource in resources and not is_authority
-
-
-class Loss(NamedTuple):
-    """An object that was deleted so many ``times``, and ``allowed`` times without faults."""
-
-    key: Key
-    times: int
-    allowed: int
-
-
-def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = False) -> Loss | None:
-    """Find an object that the operator deleted and recreated more often than without faults.
-
-    In ``real_time``, forks of one cluster generate the same names, but for different objects.
-    """
-    allowed = Counter(
-        event.key
-        for _, step, event in fault_free.moments
-        if isinstance(event, Change) and event.after is None and step <= steps
-    )
-    deletions = Counter(change.key for change in record.changes if change.after is None)
-    writes = filter(is_successful_write, record.lines)
-    delete_requests = Counter(key_of(line) for line in writes if line.verb == "delete")
-    for key, times in (deletions & delete_requests).items():
-        if times > allowed[key] and key in fault_free.end:
-            if real_time and "generateName" in fault_free.end[key]["metadata"]:
-                continue
-            return Loss(key, times, allowed[key])
-    return None

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 
 from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.bookkeeping import incomparable_results
-from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked, loss
+from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
     BY_DESIGN,
@@ -20,6 +20,7 @@ from kube_actors.operators.judge.exemptions import (
     VARIES,
 )
 from kube_actors.operators.judge.failures import Failure
+from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest

@@ -12,8 +12,8 @@ from attrs import evolve
 
 from kube_actors.operators import Mask, OperatorTest, read_deployment, run_once, search
 from kube_actors.operators.deployment.volumes import summarize
-from kube_actors.operators.judge.comparison import loss
 from kube_actors.operators.judge.goal import outside_calls, unfinished_work
+from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.paths import cannot_satisfy, compare_paths
 from kube_actors.operators.judge.review import exempted_against, hides_all_work
 from kube_actors.operators.plan.definition import variant

@@ -1,0 +1,149 @@
+"""Pairs up the objects with which several runs end, and lists the fields that differ. Pure."""
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+
+from kube_actors.campaign import Exemption
+from kube_actors.operators.judge.exemptions import (
+    ISSUED,
+    LAPSED,
+    OPAQUE_FILE,
+    VARIES,
+)
+from kube_actors.operators.judge.goal import GOOD_CONDITIONS
+from kube_actors.operators.judge.histories import find_histories
+from kube_actors.operators.judge.provenance import Issued
+from kube_actors.operators.judge.view import Masking, View, is_compared
+from kube_actors.operators.record import (
+    COUNT,
+    EMPTY_FILE,
+    LOG_FILE,
+    VOLUME_FILES,
+    Difference,
+    Fields,
+    Key,
+    Record,
+    clock_of,
+    differing,
+    field_rank,
+    fields_of,
+    is_custom,
+    is_write,
+)
+
+_CONDITION = re.compile(r"\.status\.conditions\[(\w+)\]")
+_WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
+
+
+class Comparison:
+    """The ends of several runs, compared under some of the ``RULES``."""
+
+    def __init__(
+        self, mask: Masking, records: Sequence[Record], resources: Collection[str]
+    ) -> None:
+        self._mask = mask
+        self._records = records
+        self._resources = resources
+        self._histories = find_histories(records, resources, mask.given)
+        self._issued = [Issued(record, mask.names) for record in records]
+
+    def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
+        """Group each run's compared fields by alias, which several generated names may share."""
+        states = []
+        for record in self._records:
+            view = View(self._mask, record.end, self._histories, rules, clock_of(record.end))
+            by_alias: dict[Key, list[Fields]] = defaultdict(list)
+            for key, obj in record.end.items():
+                alias = view.aliases[key]
+                varies = VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
+                if is_compared(key, self._resources) and not varies:
+                    by_alias[alias].append(view.fields(key, obj))
+            states.append(by_alias)
+        return states
+
+    def differences(self, rules: Collection[Exemption]) -> list[Difference]:
+        """List how the first of two runs differs from the second, the likeliest causes first."""
+        actual, expected = states = self.final_states(rules)
+        ranked = []
+        for key in sorted(actual | expected):
+            owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
+            if len(actual[key]) != len(expected[key]):
+                differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]
+            else:
+                differences = list(self.of_alias(key, states, 0, 1, rules))
+            for difference in differences:
+                path = difference.path
+                rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
+                ranked.append((rank, difference))
+        ranked.sort(key=lambda pair: pair[0])
+        return [difference for _, difference in ranked]
+
+    def of_alias(
+        self,
+        key: Key,
+        states: Sequence[Mapping[Key, list[Fields]]],
+        run: int,
+        other: int,
+        rules: Collection[Exemption],
+    ) -> Iterator[Difference]:
+        """Pair up the objects that have an alias in two runs, and yield the fields that differ."""
+        issued, given = self._issued, self._mask.given
+        for fields, expected in _match_objects(states[run][key], states[other][key]):
+            ends = (fields, self._records[run]), (expected, self._records[other])
+            for path in differing(fields, expected):
+                difference = Difference(key, path, fields.get(path), expected.get(path))
+                if LAPSED in rules and _has_lapsed(key, path, ends):
+                    continue
+                if OPAQUE_FILE in rules and _is_unused_log(difference):
+                    continue
+                if not (ISSUED in rules and issued[run].explains(difference, issued[other], given)):
+                    yield difference
+
+
+def _is_unused_log(difference: Difference) -> bool:
+    """Check for a log in which only one run had something to write."""
+    key, _, actual, expected = difference
+    return key.resource == VOLUME_FILES and {actual, expected} == {EMPTY_FILE, LOG_FILE}
+
+
+def _has_lapsed(key: Key, path: str, ends: Sequence[tuple[Fields, Record]]) -> bool:
+    """Check for a field of a condition that one run has set and cleared, and the other never set.
+
+    A condition such as Progressing ends as False if it was ever true. One such as Ready does not
+    lapse: False is a failure. Those that the cluster's own controllers set are not the operator's.
+    """
+    if not (condition := _CONDITION.match(path)):
+        return False
+    status = f"{condition[0]}.status"
+    if {fields.get(status) for fields, _ in ends} != {"False", None}:
+        return False
+    (record,) = (record for fields, record in ends if status in fields)
+    writes = (line.resource for line in record.lines if is_write(line))
+    if not is_custom(key) and f"{key.resource}/status" not in writes:
+        return True
+    return condition[1] not in GOOD_CONDITIONS and any(
+        (status, "True") in fields_of(change.before)
+        for change in record.changes
+        if all(map(fnmatchcase, change.key, key))
+    )
+
+
+def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
+    """Match the objects of one alias: equal ones first, then by owner, then by similarity."""
+    candidates = list(expected)
+    unmatched = []
+    for fields in actual:
+        if fields in candidates:
+            candidates.remove(fields)
+        else:
+            unmatched.append(fields)
+    for fields in unmatched:
+        distances = [_distance(fields, other) for other in candidates]
+        yield fields, candidates.pop(distances.index(min(distances)))
+
+
+def _distance(fields: Fields, other: Fields) -> tuple[bool, int]:
+    paths = differing(fields, other)
+    return any(path.startswith(".metadata.ownerReferences") for path in paths), len(paths)

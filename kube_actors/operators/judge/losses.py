@@ -1,0 +1,41 @@
+"""Objects that an operator deleted and created again, so that what they held is lost. Pure."""
+
+from collections import Counter
+from typing import NamedTuple
+
+from kube_actors.operators.record import (
+    Change,
+    Key,
+    Record,
+    is_successful_write,
+    key_of,
+)
+
+
+class Loss(NamedTuple):
+    """An object that was deleted so many ``times``, and ``allowed`` times without faults."""
+
+    key: Key
+    times: int
+    allowed: int
+
+
+def loss(record: Record, fault_free: Record, steps: int, *, real_time: bool = False) -> Loss | None:
+    """Find an object that the operator deleted and recreated more often than without faults.
+
+    In ``real_time``, forks of one cluster generate the same names, but for different objects.
+    """
+    allowed = Counter(
+        event.key
+        for _, step, event in fault_free.moments
+        if isinstance(event, Change) and event.after is None and step <= steps
+    )
+    deletions = Counter(change.key for change in record.changes if change.after is None)
+    writes = filter(is_successful_write, record.lines)
+    delete_requests = Counter(key_of(line) for line in writes if line.verb == "delete")
+    for key, times in (deletions & delete_requests).items():
+        if times > allowed[key] and key in fault_free.end:
+            if real_time and "generateName" in fault_free.end[key]["metadata"]:
+                continue
+            return Loss(key, times, allowed[key])
+    return None
