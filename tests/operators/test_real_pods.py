@@ -11,17 +11,32 @@ import pytest
 
 from kube_actors.faults import Traced
 from kube_actors.node.images import ImagePolicy, ImageStore, load
-from kube_actors.operators import Command, InvalidTest, OperatorTest, Record
+from kube_actors.operators import Command, InvalidTest, OperatorTest, Record, run_once
 from kube_actors.operators.judge import outside_calls
 from kube_actors.operators.record import Moment
 from kube_actors.operators.run.pod_states import image_problem, transition
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.run_cache.fingerprint import fingerprint
 from tests.node.real.archives import busybox, layout, saved, tar
+from tests.programs import KUBECTL
 
 OPERATOR = Path(__file__).with_name("site_operator.py")
 SITE = "{apiVersion: v1, kind: ConfigMap, metadata: {name: main, labels: {site: a}}, data: {%s}}"
 READY = "{kind: ConfigMap, metadata: {name: report}, data: {state: ready}}"
+POD = """
+apiVersion: v1
+kind: Pod
+metadata: {name: site}
+spec: {containers: [{name: server, image: "site:1"}]}
+"""
+CALLER = f"""
+k() {{ {KUBECTL} --cache-dir=$KUBECONFIG.cache "$@"; }}
+address=$(k wait --for=condition=Ready pod/site -o jsonpath={{.status.podIP}})
+sleep 13
+calls="$(k exec site -- whoami) $(k exec site -- echo real) $(busybox wget -qO- idp.example)"
+k create configmap report --from-literal "state=$calls $(busybox wget -qO- $address/cgi-bin/init)"
+sleep 1000
+"""
 DEPLOYMENT = """
 apiVersion: v1
 kind: ServiceAccount
@@ -57,7 +72,11 @@ def store_image(directory: Path, *layers: bytes, **config: Any) -> None:
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The working directory, with an image store of its own and no engine that could be asked."""
+    """The working directory, with an image store of its own, and engines that have no image."""
+    for engine in ("docker", "podman"):
+        (tmp_path / engine).write_text("#!/bin/sh\necho no such image >&2; exit 1")
+        (tmp_path / engine).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setenv("KUBE_ACTORS_IMAGES", str(tmp_path / "store"))
     (tmp_path / "work").mkdir()
     monkeypatch.chdir(tmp_path / "work")
@@ -77,10 +96,10 @@ def server_image(project: Path) -> None:
     store_image(project, busybox(), scripts, Cmd=["sh", "-c", "sleep 12; httpd -f -h /www"])
 
 
-def search(*options: str, image: str = "site:1") -> "subprocess.CompletedProcess[str]":
+def search(*options: str) -> "subprocess.CompletedProcess[str]":
     command = [sys.executable, "-m", "kube_actors", "test", "--runtime", "oci", "--no-cache"]
     command += ["--python", str(OPERATOR), "--from", "deploy.yaml", "--expect", "ready.yaml"]
-    command += ["--step", SITE % f"image: '{image}'", "--schedules", "1", "--settle", "5"]
+    command += ["--step", SITE % "image: 'site:1'", "--schedules", "1", "--settle", "5"]
     return subprocess.run([*command, *options], capture_output=True, text=True, check=False)
 
 
@@ -92,6 +111,7 @@ def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_men
     result = search("--inject", crash, "--env", f"MENDED={'1' * is_mended}")
     assert result.returncode == (0 if is_mended else 1), result.stdout + result.stderr
     assert "runs as a command, not on virtual time" in result.stdout
+    assert "warning" not in result.stdout
     if not is_mended:
         assert re.search("found expect: .*empty", result.stderr)
         assert re.search("replay: kube-actors test .*--runtime oci.* --inject", result.stdout)
@@ -101,9 +121,22 @@ def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_men
 @pytest.mark.system("runc", "busybox", "nft")
 def test_an_image_that_cannot_start_is_no_finding(project: Path) -> None:
     store_image(project, tar(("data", b"")), Cmd=["/server"])
-    result = search("--runs", "0")
-    assert result.returncode == 2, result.stdout + result.stderr
-    assert "the image site:1 of the pod site cannot be started" in result.stderr
+    with pytest.raises(InvalidTest, match="the image site:1 of the pod site cannot be started"):
+        run_once(OperatorTest(Command("sleep 1000"), setup=POD, runtime="oci"), 0)
+
+
+@pytest.mark.system("runc", "busybox", "nft", "kubectl")
+@pytest.mark.usefixtures("server_image")
+def test_a_rule_answers_before_a_real_pod_and_the_rest_reaches_the_pod() -> None:
+    rules = {
+        "http": [{"url": "idp.example", "body": "idp"}],
+        "exec": [{"command": "whoami", "stdout": "scripted"}],
+    }
+    expect = READY.replace("ready", "scripted real idp ready")
+    options: Any = {"setup": POD, "expect": expect, "stand_ins": rules, "without": "idempotent"}
+    record = run_once(OperatorTest(Command(CALLER), runtime="oci", **options), 0)
+    assert record.violations == {}, record.log
+    assert record.images == {"site:1": next(iter(ImageStore().names().values()))}
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="commands need Linux")
@@ -121,10 +154,7 @@ def test_what_real_pods_cannot_have_is_rejected(pace: int, options: Any, message
 
 
 @pytest.mark.skipif(os.name != "posix", reason="the image store needs POSIX")
-def test_the_cache_forgets_runs_when_an_image_changes(
-    project: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("kube_actors.node.images.Fetch.from_engine", lambda self: None)
+def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     test.image_policy = ImagePolicy(fetched=frozenset({"site:1"}))
     store_image(project, tar(("version", b"1")))

@@ -130,7 +130,7 @@ class OperatorTest:
             raise InvalidTest(f"account takes NAMESPACE/NAME, not {account!r}")
         self.faults = _select_names("faults", faults, FAULTS)
         self.without = _select_names("without", without, INVARIANTS)
-        patterns = (*_as_iterable(ignore), *(VARYING_FIELDS if runtime else ()))
+        patterns = tuple(_as_iterable(ignore))
         files = [glob for glob in patterns if glob.startswith(f"{VOLUME_FILES}/")]
         self.ignore = tuple(glob for glob in patterns if glob not in files)
         self.ignored_files = [glob.removeprefix(VOLUME_FILES) for glob in files]
@@ -146,6 +146,11 @@ class OperatorTest:
         # A recording begins with the steps of earlier ones, so the last date is that of all.
         self.date_s = max((step.date_s for step in self.steps if step.date_s), default=None)
         self.operator = at_date(operator, self.date_s)
+
+    @property
+    def uncompared(self) -> tuple[str, ...]:
+        """The patterns of ``ignore``, and those of the fields that vary in any real pod."""
+        return (*self.ignore, *(VARYING_FIELDS if self.runtime else ()))
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
         """Divide the objects between the set-up and the steps."""

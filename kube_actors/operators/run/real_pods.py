@@ -86,7 +86,7 @@ class RealPods:
             (pod["metadata"]["name"], container["name"])
             for pod in self._pods()
             for container in container_statuses(pod)
-            if container.get("containerID", "").endswith(f"//{container_id}")
+            if container.get("containerID") == container_id
         )
         target = next(names, None) if config.command else None
         if target and (scripted := stand_ins.exec(*target, config.command, is_real=True)):

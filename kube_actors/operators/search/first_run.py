@@ -35,7 +35,7 @@ def make_first_run(
         hurried, first = first, _first_run(cache, test, timing=extended(test, initial_timing(test)))
         exempted.update(exempted_by_rerun(hurried, first))
     check_start(test, first)
-    mask = Mask(test.ignore, varying, given=test.given).learn_standing(first)
+    mask = Mask(test.uncompared, varying, given=test.given).learn_standing(first)
     if first.leaks and not failures(first):
         first, mask = _without_standing_objects(cache, test, first, mask)
     restart_changed_state = "idempotent" in first.violations

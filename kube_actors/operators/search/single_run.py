@@ -40,7 +40,7 @@ class Expectations:
         cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
     ) -> "Expectations":
         """Return those of a test. By default only the fields that it ignores are masked."""
-        return cls(fault_free, mask or Mask(test.ignore, given=test.given))
+        return cls(fault_free, mask or Mask(test.uncompared, given=test.given))
 
     def matters(self, change: Change) -> bool:
         """Check whether a change alters anything that is compared."""
