@@ -141,6 +141,8 @@ SLEEPS = {
 SLEEPING = {
     # Polls a command that runs in this process.
     "tests/cluster/test_up.py": {"time.sleep"},
+    # An operator under test, on skipped or virtual time.
+    "tests/operators/site_operator.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
     "tests/simulation/machine/programs/member.py": {"time.sleep"},
     "tests/simulation/machine/programs/threads_and_clocks.py": {"time.sleep"},
