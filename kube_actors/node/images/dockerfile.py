@@ -8,16 +8,22 @@ import json
 import posixpath
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from typing import Final
 
 from attrs import Factory, define, field
 
-_VARIABLE: Final = re.compile(r"(?<!\\)\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
-_QUOTED: Final = re.compile(r"""("[^"]*")|'[^']*'""")
-_HERE_DOCUMENT: Final = re.compile(r"""(?<!<)<<-?["']?([A-Za-z_]\w*)""")
+_VARIABLE: Final = re.compile(r"\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
+_QUOTED: Final = re.compile(r"""\\.|"(?:\\.|[^"\\])*"|'[^']*'""")
+"""An escaped character, or a string in quotes."""
+_HERE_DOCUMENT: Final = re.compile(
+    rf"""(?<!\S)\d*<<-?(["']?)([A-Za-z_][\w.-]*)\1|{_QUOTED.pattern}"""
+)
+_HIDDEN: Final = "\0"
+"""Stands for a dollar sign that begins no variable."""
+_SHELL: Final = ("/bin/sh", "-c")
 _ESCAPE: Final = re.compile(r"(?:#\s*\w+\s*=.*\n)*?#\s*escape\s*=\s*([`\\])", re.IGNORECASE)
 
 
@@ -52,20 +58,26 @@ def read_dockerfile(text: str) -> Stage | None:
     """Return the last stage, or None if there is no FROM."""
     stages: dict[str, Stage] = {}
     outer: dict[str, str] = {}
-    stage, arguments, has_own_command = None, outer, False
+    # A stage passes these on to those that are built on it.
+    arguments_of: dict[str, dict[str, str]] = {}
+    shells: dict[str, Sequence[str]] = {}
+    stage, key, arguments, has_own_command = None, "", outer, False
     for name, rest in _instructions(text):
         variables = arguments | (stage.env if stage else {})
         if name == "ARG":
-            for key, has_value, value in (w.partition("=") for w in _words(rest, variables)):
-                arguments[key] = value if has_value else outer.get(key, "")
+            for arg, has_value, value in (w.partition("=") for w in _words(rest, variables)):
+                arguments[arg] = value if has_value else outer.get(arg) or arguments.get(arg, "")
         elif name == "FROM" and (words := _without_flags(_words(rest, outer))):
-            stage = deepcopy(stages.get(words[0].lower())) or Stage(words[0])
-            stages[words[-1].lower() if len(words) > 1 else ""] = stage
-            arguments, has_own_command = {}, False
+            parent, key = words[0].lower(), words[-1].lower() if len(words) > 1 else ""
+            stage = stages[key] = deepcopy(stages.get(parent)) or Stage(words[0])
+            arguments = arguments_of[key] = dict(arguments_of.get(parent, {}))
+            shells[key], has_own_command = shells.get(parent, _SHELL), False
+        elif stage is not None and name == "SHELL":
+            shells[key] = _json_list(rest) or shells[key]
         elif stage is not None and name == "CMD":
-            stage.command, has_own_command = _command(rest), True
+            stage.command, has_own_command = _command(rest, shells[key]), True
         elif stage is not None and name == "ENTRYPOINT":
-            stage.entrypoint = _command(rest)
+            stage.entrypoint = _command(rest, shells[key])
             stage.command = stage.command if has_own_command else []
         elif stage is not None:
             _apply(stage, name, rest, variables, stages)
@@ -93,7 +105,8 @@ def _apply(
             stage.ports |= {int(found[0]) for w in words if (found := re.match(r"[0-9]{1,5}", w))}
         case "COPY" | "ADD":
             listed = _json_list(re.sub(r"^(--\S+\s+)*", "", rest))
-            paths = [_expand(each, variables) for each in listed or ()] or _without_flags(words)
+            paths = [_expand(_hide_escaped(each), variables) for each in listed or ()]
+            paths = paths or _without_flags(words)
             others = [w.removeprefix("--from=").lower() for w in words if w.startswith("--from=")]
             _copy(stage, paths, stages.get(others[0], Stage()) if others else None)
 
@@ -139,13 +152,13 @@ def _instructions(text: str) -> Iterator[tuple[str, str]]:
         (name, *rest), whole = (whole + line).split(None, 1), ""
         yield name.upper(), "".join(rest).strip()
         if name.upper() in ("RUN", "COPY", "ADD"):
-            for end in _HERE_DOCUMENT.findall("".join(rest)):
+            for end in filter(None, (found[2] for found in _HERE_DOCUMENT.finditer("".join(rest)))):
                 next((each for each in lines if each.strip() == end), None)
 
 
-def _command(text: str) -> list[str]:
+def _command(text: str, shell: Sequence[str]) -> list[str]:
     listed = _json_list(text)
-    return ["/bin/sh", "-c", text] if listed is None else listed
+    return [*shell, text] if listed is None else listed
 
 
 def _json_list(text: str) -> list[str] | None:
@@ -156,13 +169,19 @@ def _json_list(text: str) -> list[str] | None:
 
 
 def _words(text: str, variables: Mapping[str, str]) -> list[str]:
-    # Nothing is expanded in single quotes, so a dollar sign there is hidden meanwhile.
-    text = _QUOTED.sub(lambda found: found[1] or found[0].replace("$", "\0"), text)
+    def hide(found: re.Match[str]) -> str:
+        return found[0].replace("$", _HIDDEN) if found[0][0] == "'" else _hide_escaped(found[0])
+
+    text = _QUOTED.sub(hide, text)
     try:
         words = shlex.split(text)
     except ValueError:
         words = text.split()
-    return [_expand(word, variables).replace("\0", "$") for word in words]
+    return [_expand(word, variables) for word in words]
+
+
+def _hide_escaped(text: str) -> str:
+    return re.sub(r"\\.", lambda found: _HIDDEN if found[0] == r"\$" else found[0], text)
 
 
 def _without_flags(words: list[str]) -> list[str]:
@@ -174,7 +193,7 @@ def _expand(word: str, variables: Mapping[str, str]) -> str:
         known = variables.get(found[1] or found[2], "")
         return (known and found[4]) if found[3] == "+" else known or found[4] or ""
 
-    return _VARIABLE.sub(value, word)
+    return _VARIABLE.sub(value, word).replace(_HIDDEN, "$")
 
 
 def _absolute(stage: Stage, path: str) -> str:

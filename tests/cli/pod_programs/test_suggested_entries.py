@@ -16,6 +16,22 @@ from kube_actors.serialization import Malformed
     [
         ("# nothing\nCMD a", None),
         ("FROM a\nENV A='$B'", Stage("a", env={"A": "$B"})),
+        (
+            "FROM a\nARG X=1\n" + r'ENV A=\$X B="\${X}$X" C=\\$X',
+            Stage("a", env={"A": "$X", "B": "${X}1", "C": "\\1"}),
+        ),
+        (
+            'FROM a AS one\nSHELL ["bash", "-ec"]\nARG X=1\nFROM one\nCMD b\nENV A=$X',
+            Stage("a", command=["bash", "-ec", "b"], env={"A": "1"}),
+        ),
+        (
+            'FROM a\nSHELL ["bash", "-c"]\nARG X=1\nFROM b\nENTRYPOINT c\nENV A=$X',
+            Stage("b", entrypoint=["/bin/sh", "-c", "c"], env={"A": ""}),
+        ),
+        (
+            "FROM a\nRUN echo \"a <<x\" 'b <<y' $((1<<z)) <<-'E'\nEXPOSE 1\nE\nUSER 2",
+            Stage("a", user="2", has_steps=True),
+        ),
         ("from a\ncmd b \\\n  # why\n\n  c\\", Stage("a", command=["/bin/sh", "-c", "b   c"])),
         ('# escape=`\nFROM a\nCMD ["b", `\n "c\\\\"]', Stage("a", command=["b", "c\\"])),
         (
