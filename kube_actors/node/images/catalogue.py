@@ -8,6 +8,7 @@ variable.
 import os
 import re
 import signal
+import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from copy import copy
@@ -187,8 +188,19 @@ class Catalogue:
         source = "catalogue" if key in self.images else "stock"
         return (
             f'Image "{name}" was not pulled: the {source} entry "{key}" stands in for it, '
-            "with this machine's programs"
+            f"with this machine's programs{self.other_version(name)}"
         )
+
+    def other_version(self, name: str) -> str:
+        """Return a clause with the version of ``python`` or of a ``base``, if another runs."""
+        from kube_actors.node.images.stock import other_version, version_clause
+
+        key = self.key_for(name)
+        if entry := self.images.get(key or ""):
+            server = Catalogue().stock_server(entry.base) if entry.base else None
+            return other_version(server) if server else ""
+        wanted = re.match(r"[0-9]+(\.[0-9]+)*", split_name(name)[1]) if key == "python" else None
+        return version_clause(sys.version.split()[0], wanted[0]) if wanted else ""
 
 
 def split_name(name: str) -> tuple[str, str]:

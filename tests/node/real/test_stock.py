@@ -82,6 +82,8 @@ def test_postgres_sets_itself_up_once_and_asks_for_the_password(site: Site) -> N
     query = f"psql -h {ip} -U ann -wAt 'my shop' -c 'TABLE t' -c 'SHOW max_connections'"
     assert run(site, "db", f"PGPASSWORD=s3cret {query} -c 'SHOW data_checksums'") == "7 17 on"
     assert "password authentication failed" in run(site, "db", f"PGPASSWORD=x {query}")
+    assert run(site, "db", query.replace(ip, "localhost")) == "7 17"
+    assert "CREATE TABLE" in run(site, "db", "PGHOST=127.0.0.1 pg_dump -w -U ann 'my shop'")
     assert os.geteuid() != 0 or owner(site, "db") == "postgres"
     run(site, "db", "kill -INT 1")
     site.wait("pod/db", "jsonpath={.status.containerStatuses[0].restartCount}=1")
@@ -104,6 +106,19 @@ def test_postgres_runs_as_any_user_and_does_not_start_without_a_password(site: S
     assert "Set POSTGRES_PASSWORD" in site.log("bad")
 
 
+def test_a_volume_in_the_old_place_is_refused_only_if_the_tag_says_18(site: Site) -> None:
+    rest = """volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}],
+      env: [{name: POSTGRES_INITDB_ARGS, value: --no-sync}, {name: POSTGRES_PASSWORD, value: x}]"""
+    volumes = "volumes: [{name: data, emptyDir: {}}]"
+    containers = f"containers: [{{name: c, image: 'postgres:18', {rest}}}]"
+    site.make("Pod", "new", f"spec: {{restartPolicy: Never, {volumes}, {containers}}}")
+    start(site, "old", f"image: postgres, {rest}", "tcpSocket: {port: 5432}", volumes)
+    query = "psql -U postgres -Atc 'SHOW data_directory'"
+    assert run(site, "old", query) == "/var/lib/postgresql/data"
+    assert site.ended("new")["exitCode"] == 1
+    assert "Mount one volume at /var/lib/postgresql" in site.log("new")
+
+
 @BOTH_NETWORKS
 def test_each_key_value_server_has_its_own_port_user_and_data(site: Site) -> None:
     ping = "exec: {command: [redis-cli, ping]}"
@@ -116,6 +131,7 @@ def test_each_key_value_server_has_its_own_port_user_and_data(site: Site) -> Non
     assert run(site, "redis", f"redis-cli -h {valkey} config get maxmemory") == "maxmemory 1048576"
     stats = f"exec 3<>/dev/tcp/{cache}/11211; printf 'stats\\r\\nquit\\r\\n' >&3; cat <&3"
     assert f"limit_maxbytes {7 << 20}" in run(site, "redis", stats)
+    assert run(site, "redis", "stat -c %a /data/appendonlydir") == "700"
     assert owner(site, "cache") == "memcache"
     assert os.geteuid() != 0 or owner(site, "redis") == "redis"
 
@@ -127,11 +143,12 @@ def test_nginx_serves_its_page_or_the_pods_site(
     if not is_installed:
         monkeypatch.setattr("kube_actors.node.runtimes.process.stock_images.locate", lambda _: None)
     template = "server { listen ${PORT}; root /srv/$SITE; add_header Path $uri; }"
-    site.make("ConfigMap", "site", data={"default.conf.template": template, "a.txt": "own"})
-    container = """image: nginx, env: [{name: PORT, value: "81"}, {name: SITE, value: shop}],
+    files = {"default.conf.template": template, "a.txt": "own", "9.envsh": "export SITE=shop"}
+    site.make("ConfigMap", "site", data=files)
+    container = """image: nginx, env: [{name: PORT, value: "81"}],
       volumeMounts: [{name: site, mountPath: /etc/nginx/templates},
-        {name: site, mountPath: /srv/shop}]"""
-    volumes = "volumes: [{name: site, configMap: {name: site}}]"
+        {name: site, mountPath: /docker-entrypoint.d}, {name: site, mountPath: /srv/shop}]"""
+    volumes = "volumes: [{name: site, configMap: {name: site, defaultMode: 493}}]"
     plain = start(site, "plain", "image: 'nginx:1.27'", "httpGet: {port: 80}")
     own = start(site, "own", container, "httpGet: {port: 81, path: /a.txt}", volumes)
     assert "Welcome to nginx!" in run(site, "own", f"curl -s {plain}")

@@ -18,6 +18,10 @@ STOCK_DIRECTORY: Final = "/.kube-actors"
 _SCRIPTS: Final = Path(__file__).with_name("scripts")
 _STATIC_SERVER: Final = Path(__file__).with_name("static_server.py")
 _MACHINE_NGINX: Final = Path("/etc/nginx")
+_POSTGRES_CLIENTS: Final = (
+    *("createdb", "createuser", "dropdb", "dropuser", "pg_basebackup", "pg_dump", "pg_dumpall"),
+    *("pg_isready", "pg_restore", "pgbench", "psql", "reindexdb", "vacuumdb"),
+)
 _PAGE: Final = """<!DOCTYPE html>
 <html>
 <head><title>Welcome to nginx!</title></head>
@@ -88,7 +92,7 @@ def _commands(server: Server, program: str, commands: Path) -> Iterator[tuple[st
     if family == "nginx":
         yield "nginx", f'#!/bin/sh\nexec {shlex.quote(program)} -c /etc/nginx/nginx.conf "$@"\n'
     if family == "postgres":
-        for tool in ("pg_isready", "psql"):
+        for tool in _POSTGRES_CLIENTS:
             yield tool, script("client.sh", program=f"{beside}/{tool}", default="")
     for prefix in dict.fromkeys((server.name, "redis")) if family == "redis" else ():
         cli = f"{beside}/{server.name}-cli"

@@ -3,15 +3,20 @@
 import os
 import re
 import shutil
+import subprocess
+from contextlib import suppress
+from functools import cache
 from glob import glob
 from pathlib import Path
 from typing import Final
 
+from kube_actors.host import run_child
 from kube_actors.node.images.stock.servers import Server
 
 SYSTEM_DIRECTORIES: tuple[str, ...] = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 """Where distributions put servers. An ordinary user's PATH lacks them."""
 POSTGRES_DIRECTORIES: tuple[str, ...] = ("/usr/lib/postgresql/*/bin", "/usr/pgsql-*/bin")
+_VERSION_TIMEOUT_S: Final = 5
 _BUILT_IN: Final = "a built-in server for static files"
 
 
@@ -42,8 +47,31 @@ def missing_program(server: Server) -> str:
 def describe(server: Server) -> str:
     """Say what runs for the server on this machine; "" if nothing can."""
     if program := locate(server):
-        return str(program)
+        return f"{program}{other_version(server)}"
     return f"{_BUILT_IN}, because {missing_program(server)}" if server.name == "nginx" else ""
+
+
+def other_version(server: Server) -> str:
+    """Return a clause such as " (version 7.0.15, not 8.8)", unless the image's version runs."""
+    program = locate(server)
+    option = "-v" if server.name == "nginx" else "--version"
+    return version_clause(_reported_version(program, option), server.release) if program else ""
+
+
+def version_clause(running: str, wanted: str) -> str:
+    """Name the ``running`` version, unless it is a release of the ``wanted`` one or unknown."""
+    if not running or f"{running}.".startswith(f"{wanted}."):
+        return ""
+    return f" (version {running}, not {wanted})" if wanted else f" (version {running})"
+
+
+@cache
+def _reported_version(program: Path, option: str) -> str:
+    with suppress(OSError, subprocess.TimeoutExpired):
+        done = run_child([str(program), option], timeout_s=_VERSION_TIMEOUT_S)
+        found = re.search(rb"[0-9]+(\.[0-9]+)+", done.stdout + done.stderr)
+        return found[0].decode() if found and not done.returncode else ""
+    return ""
 
 
 def _version(directory: str) -> int:

@@ -5,7 +5,8 @@ The facts are those of the images' Dockerfiles and entry points.
 
 import re
 import signal
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from pathlib import PurePosixPath
 from typing import Final
 
 from attrs import evolve, field, frozen
@@ -14,6 +15,9 @@ _SIGQUIT: Final = 3  # Windows has no such name.
 _PASSWORD_REQUIRED_SINCE: Final = {"9.4": 26, "9.5": 21, "9.6": 17, "10": 12, "11": 7, "12": 2}
 """The minor release of each series of PostgreSQL that was current in February 2020."""
 _VERSIONED_DATA_SINCE: Final = 18
+_LATEST_POSTGRES: Final = "18"
+"""What a tag without a version means, such as ``latest``, ``alpine`` or ``bookworm``."""
+_OLD_DATA: Final = "/var/lib/postgresql/data"
 
 
 @frozen
@@ -30,6 +34,7 @@ class Server:
         volumes: The paths that the image declares as volumes. They are always writable.
         directories: The image's other directories that belong to ``user``.
         version: The major version that the tag names, or "".
+        release: All that is known of the image's version, such as "7.2", or "".
     """
 
     name: str
@@ -45,6 +50,7 @@ class Server:
     volumes: tuple[str, ...] = ()
     directories: tuple[str, ...] = ()
     version: str = ""
+    release: str = ""
 
     @property
     def program(self) -> str:
@@ -70,8 +76,8 @@ SERVERS: Final[Mapping[str, Server]] = {
         *("postgres", ("postgres",), "postgresql", "postgresql", "postgres", 999),
         stop_signal=signal.SIGINT,
         # The image's en_US.utf8 is missing on many machines.
-        env={"PGDATA": "/var/lib/postgresql/data", "LANG": "C.UTF-8"},
-        volumes=("/var/lib/postgresql/data",),
+        env={"PGDATA": _OLD_DATA, "LANG": "C.UTF-8"},
+        volumes=(_OLD_DATA,),
         directories=("/var/lib/postgresql", "/run/postgresql"),
     ),
     "redis": _key_value("redis"),
@@ -81,20 +87,39 @@ SERVERS: Final[Mapping[str, Server]] = {
 
 def server_for(name: str, tag: str) -> Server:
     """Return the stock entry ``name`` as the image with this tag has it."""
-    found = re.match(r"[0-9]{1,3}(?![0-9])", tag)
-    server = evolve(SERVERS[name], version=found[0] if found else "")
+    found = re.match(r"([0-9]{1,3})(\.[0-9]+){0,2}(?![0-9])", tag)
+    server = evolve(SERVERS[name], version=found[1], release=found[0]) if found else SERVERS[name]
     if name != "postgres":
         return server
     if _trusts_by_default(tag):
         server = evolve(server, env={**server.env, "KUBE_ACTORS_PASSWORD_OPTIONAL": "1"})
     if "alpine" in tag:
         server = evolve(server, uid=70)
-    if int(server.version or 0) >= _VERSIONED_DATA_SINCE:
-        env = {**server.env, "PGDATA": f"/var/lib/postgresql/{server.version}/docker"}
-        return evolve(
-            server, env=env, volumes=("/var/lib/postgresql",), directories=("/run/postgresql",)
-        )
-    return server
+    major = server.version or _LATEST_POSTGRES
+    if int(major) < _VERSIONED_DATA_SINCE:
+        return server
+    return evolve(
+        server,
+        release=server.release or major,
+        env={**server.env, "PGDATA": f"/var/lib/postgresql/{major}/docker"},
+        volumes=("/var/lib/postgresql",),
+        directories=("/run/postgresql",),
+    )
+
+
+def for_mounts(server: Server, paths: Iterable[str]) -> Server:
+    """Return the server for a container that has volumes at these paths.
+
+    A postgres without a version keeps its data in a volume at the path of the images before 18.
+    The official image would refuse to start, but that volume may have data.
+    """
+    if server.name != "postgres" or server.version:
+        return server
+    if not any(PurePosixPath(path).is_relative_to(_OLD_DATA) for path in paths):
+        return server
+    old = SERVERS["postgres"]
+    env = {**server.env, "PGDATA": _OLD_DATA, "KUBE_ACTORS_OLD_DATA": _OLD_DATA}
+    return evolve(server, env=env, volumes=old.volumes, directories=old.directories)
 
 
 def _trusts_by_default(tag: str) -> bool:

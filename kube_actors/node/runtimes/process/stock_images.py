@@ -15,6 +15,7 @@ from kube_actors.node.images.stock import (
     STOCK_DIRECTORY,
     Layout,
     Server,
+    for_mounts,
     lay_out,
     locate,
     missing_program,
@@ -54,6 +55,7 @@ def prepare(
 
     ``entry`` is what the catalogue adds to the server, and ``own`` gets the container's files.
     """
+    server = for_mounts(server, (mount.container_path for mount in config.mounts))
     program = locate(server) if pod.has_namespaces or server.name != "nginx" else None
     command = config.command or entry.entrypoint
     arguments = entry.arguments or (() if entry.entrypoint else server.arguments)

@@ -27,14 +27,33 @@ stock_templates() {
   done
 }
 
+stock_resolvers() {
+  [ -n "${NGINX_ENTRYPOINT_LOCAL_RESOLVERS:-}" ] || return 0
+  NGINX_LOCAL_RESOLVERS=$(awk '$1 == "nameserver" { print ($2 ~ ":" ? "[" $2 "]" : $2) }' /etc/resolv.conf | xargs)
+  export NGINX_LOCAL_RESOLVERS
+}
+
+# The image's own scripts take their turns among the user's, by name.
+stock_scripts() {
+  printf '%s\n' 15-local-resolvers.envsh 20-envsubst-on-templates.sh
+  [ ! -d "$stock_folder" ] || find -L "$stock_folder" -name '..*' -prune -o -type f -printf '%P\n'
+}
+
 if [ "${1:-}" = nginx ]; then
-  stock_templates
-  for stock_file in "${KUBE_ACTORS_ROOT%/}"/docker-entrypoint.d/*; do
-    [ -x "$stock_file" ] || continue
-    case "$stock_file" in
-      *.envsh) source "$stock_file" ;;
-      *.sh) "$stock_file" ;;
-    esac
+  stock_folder=${KUBE_ACTORS_ROOT%/}/docker-entrypoint.d
+  mapfile -t stock_names <<<"$(stock_scripts | sort -uV)"
+  for stock_file in "${stock_names[@]/#/$stock_folder/}"; do
+    if [ -x "$stock_file" ]; then
+      case "$stock_file" in
+        *.envsh) source "$stock_file" ;;
+        *.sh) "$stock_file" ;;
+      esac
+    elif [ ! -e "$stock_file" ]; then
+      case "$stock_file" in
+        *.envsh) stock_resolvers ;;
+        *.sh) stock_templates ;;
+      esac
+    fi
   done
 fi
 exec "$@"

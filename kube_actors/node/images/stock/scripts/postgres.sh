@@ -28,8 +28,20 @@ stock_run_file() {
   esac
 }
 
+# From 18 on, the image makes no new database beside a volume or data in the old place.
+stock_refuse_old_data() {
+  [[ $PGDATA == /var/lib/postgresql/*/docker ]] || return 0
+  local place
+  for place in /var/lib/postgresql{,/data,/*/docker}; do
+    [ -s "$place/PG_VERSION" ] || { [[ $place == */data ]] && mountpoint -q "$place"; } || continue
+    stock_fail "this image keeps its data in $PGDATA, but $place has a volume or older data." \
+      "Mount one volume at /var/lib/postgresql, or set PGDATA."
+  done
+}
+
 # The arguments are the server's.
 stock_initialize() {
+  stock_refuse_old_data
   [ -n "$POSTGRES_PASSWORD" ] || [ -z "${KUBE_ACTORS_PASSWORD_OPTIONAL:-}" ] ||
     POSTGRES_HOST_AUTH_METHOD=trust
   [ -n "$POSTGRES_PASSWORD" ] || [ "${POSTGRES_HOST_AUTH_METHOD:-}" = trust ] ||
@@ -61,7 +73,9 @@ SQL
 
 case "${1:-}" in -*) set -- postgres "$@" ;; esac
 [ "${1:-}" = postgres ] || exec "$@"
-case "${2:-}" in -V | --version | '-?' | --help | --describe-config) exec "$@" ;; esac
+for stock_word; do
+  case "$stock_word" in -V | --version | '-?' | --help | --describe-config) exec "$@" ;; esac
+done
 
 stock_setting POSTGRES_PASSWORD
 stock_setting POSTGRES_USER postgres
@@ -72,5 +86,7 @@ mkdir -p "${stock_data[@]}"
 chmod 00700 "${stock_data[@]}" || true
 mkdir -p /run/postgresql
 stock_drop_root "${stock_data[@]}" /run/postgresql -- "$0" "$@"
+[ "$PGDATA" != "${KUBE_ACTORS_OLD_DATA:-}" ] ||
+  echo "warning: the official image, from 18 on, refuses a volume at $PGDATA unless PGDATA names it" >&2
 [ -s "$PGDATA/PG_VERSION" ] || stock_initialize "${@:2}"
 exec "$@" ${KUBE_ACTORS_BIND:+-c "listen_addresses=$KUBE_ACTORS_BIND"}
