@@ -29,7 +29,7 @@ from kube_actors.actor import (
     Supervisor,
 )
 from kube_actors.actor.loop import HostClock, run_in_thread_or_inline, serving
-from kube_actors.api import with_port
+from kube_actors.api import BUILTIN, with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
@@ -327,8 +327,10 @@ class Assembly(Lifecycle):
 
     def _plan_lazy_leases(self) -> LazyLeases | None:
         config = self.config
-        # Each of these sees every write.
-        if not config.timings.lazy_leases or config.audit or config.admission or self._engine:
+        leases = BUILTIN.find("leases")
+        admission = any(each.matches("UPDATE", leases, "") for each in config.admission)
+        # Each of these sees every renewal.
+        if not config.timings.lazy_leases or config.audit or admission or self._engine:
             return None
         from kube_actors.cluster.calm import Calm
 

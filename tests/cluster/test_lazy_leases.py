@@ -9,6 +9,7 @@ import pytest
 
 import kube_actors
 from kube_actors import Cluster, Timings
+from kube_actors.apiserver import Mutating
 from kube_actors.client.election.lazy_leases import could_tell
 from tests.cluster.few_controllers import EVICTION, only
 
@@ -127,3 +128,16 @@ def assert_same_times(story: Any, seed: int, controllers: list[str], masters: in
 )
 def test_which_requests_could_tell(request_: tuple[str, ...], expected: bool) -> None:
     assert could_tell(*request_) is expected
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(("resource", "sees_renewals"), [("*", True), ("storageclasses", False)])
+async def test_only_admission_for_leases_makes_renewals_written(
+    resource: str, sees_renewals: bool
+) -> None:
+    admission = [Mutating(resource, lambda obj, request: None)]
+    async with Cluster(1, 1, timings=Timings(lazy_leases=True), admission=admission) as cluster:
+        await anyio.sleep(5)
+        before = await cluster.store.current_revision()
+        await anyio.sleep(30)
+        assert (await cluster.store.current_revision() - before > 10) == sees_renewals
