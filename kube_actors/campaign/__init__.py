@@ -19,6 +19,7 @@ if TYPE_CHECKING:
         exemptions_to_data,
     )
     from kube_actors.campaign.finding import Finding, describe_exception
+    from kube_actors.campaign.helm import helm_environment
     from kube_actors.campaign.logs import captured_logs
     from kube_actors.campaign.recording import Recording, RecordingError
     from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
@@ -53,6 +54,7 @@ __all__ = [
     "describe_exemptions",
     "exemptions_to_data",
     "find_unknown_name",
+    "helm_environment",
     "minimize",
     "parse_seeds",
     "read_checks",

@@ -7,6 +7,7 @@ run.
 """
 
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
+from kube_actors.operators.deployment.dependencies import with_dependencies
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
 from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.deployment.rendering import (
@@ -15,6 +16,7 @@ from kube_actors.operators.deployment.rendering import (
     find_chart,
     is_rendered,
     render,
+    render_each,
 )
 from kube_actors.operators.deployment.values import setting_value
 
@@ -29,6 +31,8 @@ __all__ = [
     "program_arguments",
     "read_deployment",
     "render",
+    "render_each",
+    "with_dependencies",
     "split_command",
     "with_namespaces",
 ]

@@ -1,11 +1,14 @@
-"""An API server on the loopback interface that has kinds but no objects, for Helm to ask."""
+"""An API server on the loopback interface with fixed answers, for Helm to ask."""
 
 import json
 import threading
+from base64 import b64encode
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
+
+from kube_actors.api import BUILTIN, Object
 
 Resource = tuple[str, str, str]
 """The API version, kind and plural of a resource."""
@@ -25,7 +28,7 @@ def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
             listing = {"kind": "APIResourceList", "groupVersion": api_version, "resources": []}
             documents[path] = listing
             groups.setdefault(group, []).append({"groupVersion": api_version, "version": name})
-        # The scope decides only the path of a request, and every object is missing.
+        # The scope decides only the path of a request.
         resource = {"name": plural, "kind": kind, "namespaced": True, "verbs": ["get", "list"]}
         documents[path]["resources"].append(resource)
     listed = [
@@ -34,6 +37,39 @@ def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
         if group
     ]
     return documents | {"/apis": {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}}
+
+
+def contents(
+    resources: Sequence[Resource], objects: Sequence[Object], namespace: str
+) -> dict[str, Any]:
+    """Return the objects and their lists by path, with the namespaces of a new cluster.
+
+    ``namespace`` is that of objects which name none.
+    """
+    plurals = {(version, kind): plural for version, kind, plural in resources}
+    unscoped = {(kind.api_version, kind.kind) for kind in BUILTIN.all() if not kind.namespaced}
+    names = dict.fromkeys(("default", "kube-system", "kube-public", namespace))
+    first = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": n}} for n in names]
+    documents: dict[str, Any] = {}
+    for obj in (*first, *objects):
+        version, kind = key = str(obj.get("apiVersion")), str(obj.get("kind"))
+        metadata = {"uid": "00000000-0000-0000-0000-000000000000", **(obj.get("metadata") or {})}
+        if key not in plurals or "name" not in metadata:
+            continue
+        stored = {**obj, "metadata": metadata}
+        if isinstance(texts := stored.pop("stringData", None), dict):
+            encoded = {name: b64encode(str(text).encode()).decode() for name, text in texts.items()}
+            stored["data"] = (stored.get("data") or {}) | encoded
+        root = f"/apis/{version}" if "/" in version else f"/api/{version}"
+        folders = [f"{root}/{plurals[key]}"]
+        if key not in unscoped:
+            metadata["namespace"] = metadata.get("namespace") or namespace
+            folders.append(f"{root}/namespaces/{metadata['namespace']}/{plurals[key]}")
+        documents[f"{folders[-1]}/{metadata['name']}"] = stored
+        for folder in folders:
+            listing = {"apiVersion": version, "kind": f"{kind}List", "items": []}
+            documents.setdefault(folder, listing)["items"].append(stored)
+    return documents
 
 
 @contextmanager

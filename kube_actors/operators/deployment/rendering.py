@@ -1,17 +1,18 @@
 """Renders a Helm chart, a kustomization or plain manifests into the objects to install."""
 
-import os
 import re
 import shutil
 import subprocess
-import tempfile
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
+from attrs import frozen
+
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
+from kube_actors.campaign import helm_environment
 from kube_actors.client import objects_of
 from kube_actors.host import run_child
 from kube_actors.operators.deployment.dependencies import with_dependencies
@@ -39,6 +40,23 @@ _LAST = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 """Webhooks would reject the other objects for as long as their server is not running."""
 
 
+@frozen
+class Rendered:
+    """The objects of one source.
+
+    Attributes:
+        chart: The chart, if the source is one, and ``release`` its name when installed.
+        options: Helm's options for the namespace and the values.
+        hooks: The chart's install hooks that are Jobs or Pods. They are not among ``objects``.
+    """
+
+    objects: Sequence[Object]
+    chart: Path | None = None
+    release: str = ""
+    options: Sequence[str] = ()
+    hooks: Sequence[Object] = ()
+
+
 def render(
     source: Any,
     *,
@@ -59,53 +77,104 @@ def render(
         ValueError: The renderer is not installed, or has failed.
         MalformedManifest: A manifest cannot be parsed.
     """
-    if isinstance(source, list | tuple):
-        if not any(map(is_rendered, source)):
-            return objects_of(source)
-        objects: list[Object] = []
-        for part in source:
-            known = [*installed, *objects]
-            objects += render(
-                part,
-                namespace=namespace,
-                values=values,
-                settings=settings,
-                installed=known,
-                warn=warn,
-            )
-        return objects
-    if chart := find_chart(source):
-        options = [f"--namespace={namespace or 'default'}", f"--kube-version={_KUBE_VERSION}"]
-        options += [
-            *(f"--values={values_file}" for values_file in values),
-            *(f"--set={setting}" for setting in settings),
-        ]
+    objects: list[Object] = []
+    for part in render_each(source, namespace, values, settings, installed):
+        objects += part.objects
+        for hook in part.hooks:
+            warn(f"the hook {hook['kind'].lower()}/{hook['metadata'].get('name')} does not run")
+    return objects
+
+
+def render_each(
+    source: Any,
+    namespace: str,
+    values: Sequence[Path],
+    settings: Sequence[str],
+    installed: Sequence[Object] = (),
+) -> Iterator[Rendered]:
+    """Yield what ``render`` returns source by source, with what Helm needs to install a chart."""
+    if isinstance(source, list | tuple) and any(map(is_rendered, source)):
+        known = [*installed]
+        for each in source:
+            for part in render_each(each, namespace, values, settings, tuple(known)):
+                known += part.objects
+                yield part
+    elif chart := find_chart(source):
+        options = [f"--namespace={namespace or 'default'}"]
+        options += (f"--values={values_file}" for values_file in values)
+        options += (f"--set={setting}" for setting in settings)
+        release = _release_name(chart)
         with with_dependencies(chart) as complete:
-            objects = _render_chart(chart, complete, options, installed)
-        for obj in (obj for obj in objects if _hooks(obj) & _INSTALL_HOOKS):
-            if not _is_installed(obj):
-                warn(f"the hook {obj['kind'].lower()}/{obj['metadata'].get('name')} does not run")
-        return in_install_order(list(filter(_is_installed, objects)))
-    if folder := _find_folder(source, _KUSTOMIZATIONS):
+            arguments = ["template", release, str(complete.absolute()), "--include-crds", *options]
+            template = _Template(chart, arguments, namespace or "default", installed)
+            objects = template.render(_chart_crds(chart, complete))
+        hooks = [obj for obj in objects if _hooks(obj) & _INSTALL_HOOKS and not _is_installed(obj)]
+        kept = in_install_order(list(filter(_is_installed, objects)))
+        yield Rendered(kept, chart, release, options, hooks)
+    elif folder := _find_folder(source, _KUSTOMIZATIONS):
         is_standalone = not shutil.which("kubectl") and shutil.which("kustomize")
         program, verb = ("kustomize", "build") if is_standalone else ("kubectl", "kustomize")
-        return in_install_order(_run_renderer(folder, program, [verb, str(folder.absolute())]))
-    return objects_of(source)
+        objects = _run_renderer(folder, program, [verb, str(folder.absolute())])
+        yield Rendered(in_install_order(objects))
+    else:
+        yield Rendered(objects_of(source))
 
 
-def _render_chart(
-    chart: Path, complete: Path, options: Sequence[str], installed: Sequence[Object]
-) -> list[Object]:
-    """Render ``complete``, which is ``chart`` with its dependencies."""
-    # Helm installs a chart's crds/ before it renders the templates.
-    known = [*installed, *_chart_crds(chart, complete)]
-    arguments = ["template", _release_name(chart), str(complete.absolute()), "--include-crds"]
-    arguments += [*options, *(f"--api-versions={name}" for name in _api_versions(known))]
-    objects = _run_renderer(chart, "helm", arguments)
-    if any(map(_is_removed, objects)):
-        with suppress(ValueError):  # The API's rejection of the object says more.
-            return _render_online(chart, arguments, [*known, *objects])
-    return objects
+@frozen
+class _Template:
+    """A call of ``helm template`` for a cluster that has the ``installed`` objects."""
+
+    chart: Path
+    arguments: Sequence[str]
+    namespace: str
+    installed: Sequence[Object]
+
+    def render(self, crds: Sequence[Object]) -> list[Object]:
+        """Render after the chart's ``crds``, but for those of disabled subcharts, as Helm does."""
+        assumed = list(crds)
+        try:
+            objects = self._after(assumed)
+        except ValueError as error:
+            if not crds:
+                raise
+            try:
+                objects = self._after(assumed := [])
+            except ValueError:
+                raise error from None
+        # Only Helm's output says which subcharts are enabled.
+        specs = [obj["spec"] for obj in objects if defined_kinds(obj)]
+        enabled = [crd for crd in crds if not defined_kinds(crd) or crd["spec"] in specs]
+        return objects if enabled == assumed else self._after(enabled)
+
+    def _after(self, crds: Sequence[Object]) -> list[Object]:
+        known = [*self.installed, *crds]
+        arguments = [*self.arguments, f"--kube-version={_KUBE_VERSION}"]
+        arguments += (f"--api-versions={name}" for name in _api_versions(known))
+        try:
+            objects = _run_renderer(self.chart, "helm", arguments)
+        except ValueError:
+            with suppress(ValueError):  # It may depend on what `lookup` finds.
+                return self._online([*arguments, "--dry-run=server"], known, self.installed)
+            raise
+        if any(map(_is_removed, objects)):  # Offline, Helm believes in every old version.
+            with suppress(ValueError):  # The API's rejection of the object says more.
+                return self._online([*arguments, "--validate"], [*known, *objects], None)
+        return objects
+
+    def _online(
+        self, arguments: Sequence[str], known: Sequence[Object], stored: Sequence[Object] | None
+    ) -> list[Object]:
+        """Render against an API server with the kinds of the ``known`` CRDs, and any ``stored``."""
+        from kube_actors.operators.deployment.empty_cluster import contents, discovery, serving
+
+        resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
+        resources += [(*p, f"{p[1].lower()}s") for obj in known for p in defined_kinds(obj)]
+        documents = discovery(list(dict.fromkeys(resources)), _KUBE_VERSION)
+        if stored is not None:
+            documents |= contents(resources, stored, self.namespace)
+        with serving(documents) as url:
+            online = ["--disable-openapi-validation", f"--kube-apiserver={url}"]
+            return _run_renderer(self.chart, "helm", [*arguments, *online])
 
 
 def in_install_order(objects: Sequence[Object]) -> list[Object]:
@@ -169,19 +238,6 @@ def _is_removed(obj: Object) -> bool:
     return version.rpartition("/")[0] in groups and version not in served
 
 
-def _render_online(chart: Path, arguments: Sequence[str], known: Sequence[Object]) -> list[Object]:
-    """Render a chart against an API server, since offline Helm believes in every old version."""
-    from kube_actors.operators.deployment.empty_cluster import discovery, serving
-
-    resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
-    resources += [(*pair, f"{pair[1].lower()}s") for obj in known for pair in defined_kinds(obj)]
-    documents = discovery(list(dict.fromkeys(resources)), _KUBE_VERSION)
-    with serving(documents) as url, tempfile.TemporaryDirectory() as cache:
-        online = ["--validate", "--disable-openapi-validation", f"--kube-apiserver={url}"]
-        online += [f"--kubeconfig={os.devnull}", "--kube-context="]
-        return _run_renderer(chart, "helm", [*arguments, *online], KUBECACHEDIR=cache)
-
-
 def _chart_crds(chart: Path, complete: Path) -> list[Object]:
     """Return the CRDs in the crds/ of a chart and its subcharts."""
     output = _output(chart, "helm", ["show", "crds", str(complete.absolute())])
@@ -232,7 +288,7 @@ def _is_installed(obj: Object) -> bool:
     return not hooks or (bool(hooks & _INSTALL_HOOKS) and obj["kind"] not in ("Job", "Pod"))
 
 
-def _output(source: Path, program: str, arguments: Sequence[str], **env: str) -> bytes:
+def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
     """Run a renderer and return its stdout. Raises ValueError if it is missing, fails or hangs."""
     name = f"`{program} {arguments[0]}`"
     if not shutil.which(program):
@@ -241,7 +297,8 @@ def _output(source: Path, program: str, arguments: Sequence[str], **env: str) ->
             "install it, or give the rendered manifests"
         )
     try:
-        process = run_child([program, *arguments], env=os.environ | env, timeout_s=_TIMEOUT_S)
+        with helm_environment() if program == "helm" else nullcontext() as env:
+            process = run_child([program, *arguments], env=env, timeout_s=_TIMEOUT_S)
     except subprocess.TimeoutExpired:
         raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
     if process.returncode:
@@ -251,11 +308,11 @@ def _output(source: Path, program: str, arguments: Sequence[str], **env: str) ->
     return process.stdout
 
 
-def _run_renderer(source: Path, program: str, arguments: Sequence[str], **env: str) -> list[Object]:
+def _run_renderer(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
     """Return the objects that a renderer prints. Raises ValueError if it fails or prints none."""
     name = f"`{program} {arguments[0]}`"
     try:
-        objects = parse_manifest(_output(source, program, arguments, **env))
+        objects = parse_manifest(_output(source, program, arguments))
     except MalformedManifest as error:
         raise ValueError(f"{source}: in the output of {name}: {error}") from None
     if not objects:

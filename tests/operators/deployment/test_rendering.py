@@ -30,3 +30,34 @@ def test_a_chart_sees_no_removed_version_and_its_hook_is_named(tmp_path, monkeyp
     (budget,) = render(tmp_path, namespace="shop", warn=warnings.append)
     assert (budget["apiVersion"], budget["metadata"]["name"]) == ("policy/v1", "shop-36")
     assert warnings == ["the hook job/migrate does not run"]
+
+
+CRD = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: monitors.example.com}
+spec: {group: example.com, names: {kind: Monitor}, versions: [{name: v1, served: true}]}
+"""
+SEES = """
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: sees-{{ .Capabilities.APIVersions.Has "example.com/v1" }}}
+"""
+
+
+@pytest.mark.system("helm")
+@pytest.mark.usefixtures("helm")
+@pytest.mark.parametrize("enabled", ["true", "false"])
+def test_only_the_crds_of_an_enabled_subchart_count_as_installed(enabled, tmp_path):
+    files = {
+        "Chart.yaml": "{apiVersion: v2, name: shop, version: 1.0.0, "
+        "dependencies: [{name: sub, version: 1.0.0, condition: sub.enabled}]}",
+        "templates/sees.yaml": SEES,
+        "charts/sub/Chart.yaml": "{apiVersion: v2, name: sub, version: 1.0.0}",
+        "charts/sub/crds/monitor.yaml": CRD,
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    objects = render(tmp_path, settings=[f"sub.enabled={enabled}"])
+    assert objects[-1]["metadata"]["name"] == f"sees-{enabled}"
