@@ -7,7 +7,16 @@ With ``read_requests``, a run also checks that each acknowledged write was appli
 A test has four stages, ``plan``, ``run``, ``judge`` and ``report``, which ``search`` connects.
 """
 
-from kube_actors.chaos.plan import Limits, Plan, Probe, read_client, read_faults, read_requests
+from kube_actors.chaos.plan import (
+    HOOK,
+    Chart,
+    Limits,
+    Plan,
+    Probe,
+    read_client,
+    read_faults,
+    read_requests,
+)
 from kube_actors.chaos.report import (
     HEAD,
     Result,
@@ -37,6 +46,8 @@ from kube_actors.chaos.search import (
 )
 
 __all__ = [
+    "HOOK",
+    "Chart",
     "BrokenClient",
     "read_client",
     "confirm",

@@ -12,7 +12,7 @@ from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
 from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
-    from kube_actors.chaos import Limits, Plan, Result
+    from kube_actors.chaos import Chart, Limits, Plan, Result
     from kube_actors.cli.pod_programs import Choice
 
 _RATE_MAX = 1000
@@ -122,8 +122,10 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     echo(*(f"warning: {text}" for text in warnings), err=True)
     if warnings and not schedule.entries:
         raise ValueError("--schedule: every experiment is left out, so no fault would be injected")
+    manifests, charts = _read_manifests(options)
     plan = chaos.Plan(
-        _read_manifests(options),
+        manifests,
+        charts=charts,
         always=operators.read_checks(options["always"]),
         expect=operators.read_checks(options["expect"]),
         schedule=schedule if files else None,
@@ -160,7 +162,8 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     in_file = _read_cluster_file(options["config"])
     runtimes = _runtimes(options, in_file)
     images = in_file.get("images", {}) | plan.cluster["images"]
-    usages = pod_programs.survey(objects_of(plan.manifests), images)
+    objects = objects_of(plan.manifests)
+    usages = pod_programs.survey(objects, images)
     real = sorted(runtimes - {"simulated"})
     runtime = options["runtime"]
     may_choose = bool(options["images"] or plan.client) and "simulated" not in runtimes
@@ -183,6 +186,10 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     )
     _check_choice(choice, options, real, has_client=bool(plan.client))
     options["chosen_flags"] = choice.flags
+    if runtimes == {"simulated"} or choice.time == "virtual":
+        plan = _without_hooks(plan, choice)
+    elif hooks := [hook for chart in plan.charts for hook in chart.hooks]:
+        usages = pod_programs.survey(objects := [*objects, *hooks], images)
     paths = {"manifests": options["filename"], "catalogue": options["images"]}
     if options["no_jumps"] and choice.time == "skipped":
         choice = evolve(choice, notes=(*choice.notes, "--no-jumps: all waiting is in real time"))
@@ -194,11 +201,22 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     echo(*(f"warning: the manifests do not use the image {key!r}" for key in unused), err=True)
     cluster = _read_cluster(options, choice.pod_network, is_virtual=choice.time == "virtual")
     if runtime:
-        cluster["local_images"] = pod_programs.fetch_images(objects_of(plan.manifests), images)
+        cluster["local_images"] = pod_programs.fetch_images(objects, images)
     if protocol := protocol_of(options):
         cluster["protocol"] = protocol
     plan = evolve(plan, cluster=cluster | {"images": images})
     return pod_programs.apply_choice(plan, usages, choice, runtimes)
+
+
+def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
+    """Return the plan for simulated pods, and name the hooks that it leaves out."""
+    from attrs import evolve
+
+    for hook in (hook for chart in plan.charts for hook in chart.hooks):
+        name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
+        echo(f"warning: the hook {name} does not run: it needs real pods", err=True)
+    # A run on virtual time may yet start again with real pods.
+    return plan if choice.time == "virtual" else evolve(plan, charts=())
 
 
 def _runtimes(options: dict[str, Any], in_file: dict[str, Any]) -> set[str]:
@@ -233,22 +251,31 @@ def require_simulated(result: "Result", options: dict[str, Any]) -> None:
             raise NeedsRealPods(need)
 
 
-def _read_manifests(options: dict[str, Any]) -> list[Any]:
+def _read_manifests(options: dict[str, Any]) -> "tuple[list[Any], list[Chart]]":
+    """Return the objects, and the charts among their sources, which last until the command ends."""
+    from kube_actors.chaos import Chart
     from kube_actors.client import read_manifest
-    from kube_actors.operators.deployment import find_chart, is_rendered, render
+    from kube_actors.operators.deployment import (
+        find_chart,
+        is_rendered,
+        render_each,
+        with_dependencies,
+    )
 
     paths, values, settings = options["filename"], options["values"], options["set"]
     if (values or settings) and not any(map(find_chart, paths)):
         raise ValueError("--values and --set configure a Helm chart, and -f names none")
     if not any(map(is_rendered, paths)):
-        return read_manifest(paths)  # These remember their lines, for error messages.
-    return render(
-        paths,
-        namespace=options["namespace"],
-        values=values,
-        settings=settings,
-        warn=lambda text: echo(f"warning: {text}", err=True),
-    )
+        return read_manifest(paths), []  # These remember their lines, for error messages.
+    objects: list[Any] = []
+    charts = []
+    for part in render_each(paths, options["namespace"], values, settings):
+        if part.chart:
+            path = click.get_current_context().with_resource(with_dependencies(part.chart))
+            span = range(len(objects), len(objects) + len(part.objects))
+            charts.append(Chart(path.absolute(), part.release, part.options, span, part.hooks))
+        objects += part.objects
+    return objects, charts
 
 
 def _read_cluster_file(path: Path | None) -> dict[str, Any]:

@@ -41,7 +41,7 @@ def nodes_of(result):
 @pytest.mark.system
 def test_pods_go_where_the_rehearsal_put_them_whatever_the_clusters_seed():
     nodes = [NodeSpec("process", f"node-{number}", cpu="4", memory="8Gi") for number in range(1, 6)]
-    slots = Rehearsal(7, nodes, lambda client: client.apply(MANIFESTS)).execute()
+    slots = Rehearsal(7, nodes, PLAN).execute()
     placement = Placement(slots)
     result = chaos.run_once(evolve(PLAN, cluster={"scheduler_plugins": [placement.plugin]}), 0)
     assert slots.total() == 5

@@ -24,7 +24,7 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.plan import REQUEST_S, Plan
-from kube_actors.chaos.record import NoFirstResponse, Record, Stop
+from kube_actors.chaos.record import HookFails, NoFirstResponse, Record, Stop
 from kube_actors.node.runtimes import Property
 
 _NOT_STARTED: Final = ("StartError", "CreateContainerError", "RunContainerError")
@@ -115,7 +115,9 @@ def _unstartable(record: Record) -> Unstartable | None:
     """
     at_start = record.stop is not None and record.stop.phase == "start"
     exits = {ended.name: ended for ended in record.exits}
-    for pod in record.objects.get("pods", ()):
+    problem = record.stop and record.stop.problem
+    of_hook = problem.pods if isinstance(problem, HookFails) else ()
+    for pod in (*of_hook, *record.objects.get("pods", ())):
         for name, reason, message in _failures(pod, record):
             if reason == "Unsupported":
                 return Unstartable(name, "unsupported", message)

@@ -5,6 +5,7 @@ Nothing here runs a cluster or judges a run.
 
 from kube_actors.chaos.plan.application import (
     HEALTH_CHECK_S,
+    HOOK,
     READY,
     STARTING,
     TERMINATING,
@@ -35,10 +36,12 @@ from kube_actors.chaos.plan.experiments import (
     sweep,
 )
 from kube_actors.chaos.plan.groups import Group, Packets, find_groups, has_members, with_members
+from kube_actors.chaos.plan.patches import patched
 from kube_actors.chaos.plan.plan import (
     DEFAULT_CLASS,
     REQUEST_S,
     VALUE,
+    Chart,
     ClientFile,
     Limits,
     Plan,
@@ -64,6 +67,9 @@ from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.chaos.plan.series import is_spent, needs_first_placement, placement_of
 
 __all__ = [
+    "HOOK",
+    "Chart",
+    "patched",
     "has_members",
     "is_spent",
     "needs_first_placement",

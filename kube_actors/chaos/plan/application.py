@@ -13,6 +13,7 @@ Objects = Mapping[str, list[Object]]
 WORKLOAD_PLURALS: Final = ("deployments", "statefulsets", "daemonsets", "replicasets", "pods")
 ZONE: Final = "topology.kubernetes.io/zone"
 READY, STARTING, TERMINATING, UNSCHEDULABLE = "ready", "not ready", "terminating", "unschedulable"
+HOOK: Final = "helm.sh/hook"
 HEALTH_CHECK_S: Final = 10.0
 """The time for a load balancer to notice a change: two health checks, five seconds apart."""
 
@@ -220,7 +221,11 @@ def _labels(obj: Object) -> Mapping[str, str]:
 
 def _workloads(objects: Objects) -> Iterator[Object]:
     for obj in (obj for plural in WORKLOAD_PLURALS for obj in objects.get(plural, ())):
-        if obj["apiVersion"] in ("v1", "apps/v1") and not obj["metadata"].get("ownerReferences"):
+        metadata = obj["metadata"]
+        is_hook = HOOK in (metadata.get("annotations") or ())
+        if is_hook and obj.get("status", {}).get("phase") == "Succeeded":
+            continue
+        if obj["apiVersion"] in ("v1", "apps/v1") and not metadata.get("ownerReferences"):
             yield obj
 
 

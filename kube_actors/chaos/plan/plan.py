@@ -2,12 +2,13 @@
 
 import re
 import sys
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from attrs import Factory, frozen
 
+from kube_actors.api import Object
 from kube_actors.campaign import Check
 from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
@@ -103,6 +104,25 @@ WriteCheck = Requests | ClientFile
 
 
 @frozen
+class Chart:
+    """A chart that Helm installs if the pods are real.
+
+    Attributes:
+        path: Its directory or archive, with all dependencies.
+        options: Helm's options for the namespace and the values.
+        span: Where its rendered objects are in the plan's manifests. They stand in for it wherever
+            Helm does not run.
+        hooks: Its install hooks that are Jobs or Pods, as rendered.
+    """
+
+    path: Path
+    release: str
+    options: Sequence[str]
+    span: range
+    hooks: Sequence[Object] = ()
+
+
+@frozen
 class Limits:
     """What one run may cost each Service. None sets no limit.
 
@@ -152,6 +172,9 @@ class Plan:
         excluded: The Services that get no load and no verdict, as ``[NAMESPACE/]NAME``.
         jumps: False keeps all that ``skip_idle`` sets up, but waits in real time.
         client: A file of functions to use in place of ``requests``; it needs real pods.
+        charts: The charts from which parts of ``manifests`` were rendered, in order.
+        adapt: Changes a pod, workload or volume that Helm creates as ``manifests`` were changed.
+        patches: The remedies that ``manifests`` have got, for the objects that Helm creates.
     """
 
     manifests: Sequence[Any]
@@ -178,6 +201,14 @@ class Plan:
     excluded: Sequence[str] = ()
     jumps: bool = True
     client: ClientFile | None = None
+    charts: Sequence[Chart] = ()
+    adapt: Callable[[Object], Object] | None = None
+    patches: Sequence[Object] = ()
+
+    @property
+    def installed_charts(self) -> Sequence[Chart]:
+        """The charts that Helm installs: none on virtual time."""
+        return self.charts if self.real_time else ()
 
     @property
     def write_check(self) -> WriteCheck | None:

@@ -5,6 +5,7 @@ from typing import Literal, NamedTuple
 
 from attrs import Factory, frozen
 
+from kube_actors.api import Object
 from kube_actors.chaos.plan import PodState, Probe
 from kube_actors.checkers import Write
 from kube_actors.faults import Entry, Fault
@@ -196,7 +197,18 @@ class NoFirstResponse:
     rejection: Rejection
 
 
-Problem = NotReady | RequestsFail | CheckFails | NoFirstResponse | Violation
+@frozen
+class HookFails:
+    """A chart's hook failed or did not end, in Helm's ``message``.
+
+    ``pods`` has the last state of the hook's pods, which Helm or their Job may have deleted.
+    """
+
+    message: str
+    pods: tuple[Object, ...]
+
+
+Problem = NotReady | RequestsFail | CheckFails | NoFirstResponse | HookFails | Violation
 """A ``Violation`` comes from the monitor of the store's protocol."""
 Phase = Literal["start", "faults", "recovery"]
 
@@ -244,7 +256,11 @@ class ScriptedProbe:
 
 @frozen
 class SimulatedClass:
-    """A StorageClass whose provisioner does not run, and the kind of its simulated volumes."""
+    """A StorageClass whose provisioner does not run, and the kind of its simulated volumes.
+
+    ``provisioner`` is "" if the manifests do not define the class. With real pods, the kind is
+    "disk", "directory" or "shared directory".
+    """
 
     name: str
     provisioner: str

@@ -32,6 +32,7 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import (
     CheckFails,
     Holdup,
+    HookFails,
     Misplaced,
     NoDisks,
     NoFirstResponse,
@@ -72,6 +73,12 @@ from kube_actors.serialization import printable
 
 _UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed"
 _LESS_BUSY: Final = "run it on a machine that is less busy"
+_HOOK_LINES: Final = 10
+_REAL_VOLUMES: Final = {
+    "disk": "disk volumes, each on the node of its first pod",
+    "directory": "directories, each on the node of its first pod",
+    "shared directory": "directories that all nodes share",
+}
 _NO_DISKS: Final = {
     "real time": "in real time, claims are directories",
     "own class": f"the manifests define the StorageClass {DEFAULT_CLASS}",
@@ -201,6 +208,8 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
             calls = f"{request}s" if request in ("write", "read") else "its calls"
             text = f"{what} in {stop.waited_s:g} s before any fault; {calls} {_why(rejection)}"
             return _joined(text, _last_logged(stop.object, record))
+        case HookFails():
+            return _failed_hook(problem, record)
         case NotReady(ready, desired, pod):
             text = f"{ready} of {desired} replicas are ready"
             text = f"{pod.name} is {describe_state(pod)}: {text}" if pod else text
@@ -214,6 +223,22 @@ def _stop(stop: Stop, record: Record, verdict: RunVerdict) -> str:
         return text
     why = why_not_ready(stop.object, record)
     return _joined(f"{text} after {stop.waited_s:g} s", why, *_cannot_start(record, verdict))
+
+
+def _failed_hook(problem: HookFails, record: Record) -> str:
+    """Quote Helm, and the state and log of the hook's last pod."""
+    text = f"helm install {problem.message}"
+    if not problem.pods:
+        return text
+    pod, names = problem.pods[-1], {each["metadata"]["name"] for each in problem.pods}
+    state = state_of(pod)
+    fate = f"{state.name} {'still runs' if state.state == READY else f'is {describe_state(state)}'}"
+    if failed := [each for each in record.exits if each.pod == state.name and each.code]:
+        fate = f"{failed[-1].name} exited with code {failed[-1].code}"
+    logged = [(name, line) for _, name, line in record.pod_logs if name.partition("/")[0] in names]
+    lines = [printable(line) for name, line in logged if name == logged[-1][0] and line.strip()]
+    log = " | ".join(list(dict.fromkeys(lines[::-1]))[:_HOOK_LINES][::-1])
+    return _joined(text, fate, log and f"its log ends: {log}")
 
 
 def _cannot_start(record: Record, verdict: RunVerdict) -> Iterator[str]:
@@ -360,10 +385,12 @@ def _note(note: Note) -> str:
         case ScriptedProbe(probe):
             return f"--probe {probe} only connects: its pods are scripted (see --images)"
         case SimulatedClass(name, provisioner, kind):
-            return (
-                f"{provisioner} does not run, so the StorageClass {name} gets simulated "
-                f"{kind} volumes; its annotation {SIMULATED_VOLUMES} chooses the kind"
-            )
+            volumes = _REAL_VOLUMES.get(kind, f"simulated {kind} volumes")
+            if not provisioner:
+                return f"the manifests do not define the StorageClass {name}, so it gets {volumes}"
+            text = f"{provisioner} does not run, so the StorageClass {name} gets {volumes}"
+            hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind"
+            return text if kind in _REAL_VOLUMES else text + hint
         case UnreadWorkload(name, rejection):
             return f"the pods of {name} are not checked one by one: read_member {_why(rejection)}"
         case Misplaced(name):

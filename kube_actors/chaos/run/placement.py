@@ -5,16 +5,17 @@ manifests are first applied on virtual time, and a scheduler plugin repeats the 
 """
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import anyio
 
 from kube_actors.api import Object, StatusError, UnknownKind
 from kube_actors.campaign.runner import ClusterRun
-from kube_actors.chaos.plan import Application
+from kube_actors.chaos.plan import Application, Plan
 from kube_actors.chaos.record import Misplaced
-from kube_actors.client import Client
+from kube_actors.chaos.run.installation import all_objects, install
+from kube_actors.chaos.run.storage import Storage
 from kube_actors.cluster import Cluster, NodeSpec, Timings
 from kube_actors.scheduler import NodeView, SchedulerPlugin
 
@@ -29,6 +30,9 @@ def _identity(pod: Object) -> str:
     metadata = pod["metadata"]
     is_named = "statefulset.kubernetes.io/pod-name" in (metadata.get("labels") or {})
     name = metadata["name"] if is_named else metadata.get("generateName") or metadata["name"]
+    # A chart may put a random value into the template, and so into its hash.
+    if digest := (metadata.get("labels") or {}).get("pod-template-hash"):
+        name = name.removesuffix(f"{digest}-")
     return f"{metadata['namespace']}/{name}"
 
 
@@ -37,13 +41,12 @@ def _slots(pods: Iterable[Object]) -> Slots:
 
 
 class Rehearsal(ClusterRun[Slots]):
-    """Places the pods that ``apply`` creates on simulated copies of ``nodes``."""
+    """Places a plan's pods on simulated copies of ``nodes``. Its charts are taken as rendered."""
 
-    def __init__(
-        self, seed: int, nodes: Sequence[NodeSpec], apply: Callable[[Client], Awaitable[None]]
-    ) -> None:
+    def __init__(self, seed: int, nodes: Sequence[NodeSpec], plan: Plan) -> None:
         super().__init__(seed)
-        self._nodes, self._apply = nodes, apply
+        self._nodes, self._plan = nodes, plan
+        self._storage = Storage(all_objects(plan), "rehearsal")
         self._slots: Slots = Counter()
 
     def make_cluster(self) -> Cluster:
@@ -52,12 +55,14 @@ class Rehearsal(ClusterRun[Slots]):
             NodeSpec("simulated", node.name, node.labels, node.cpu, node.memory, node.pods)
             for node in self._nodes
         ]
-        return Cluster(1, nodes, timings=Timings(lazy_leases=True))
+        admission = self._storage.admission()
+        return Cluster(1, nodes, timings=Timings(lazy_leases=True), admission=admission)
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until no further pod is placed."""
         try:
-            await self._apply(self.cluster.client)
+            await self._storage.prepare(self.cluster.client)
+            await install(self._plan, self.cluster.client)
         except (StatusError, UnknownKind, ValueError):
             return  # The real run reports it, unless only real pods can accept these manifests.
         for _ in range(_STEPS_MAX):

@@ -44,19 +44,22 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
     return frozenset(names)
 
 
-async def use_disks(
-    client: Client, nodes: Sequence[NodeSpec], manifests: Sequence[Object]
-) -> NoDisks | None:
-    """Make the default StorageClass provide disk volumes. Returns why it cannot, or None."""
+def why_no_disks(nodes: Sequence[NodeSpec]) -> NoDisks | None:
+    """Return why the nodes cannot provide disk volumes, or None."""
     from kube_actors.node.runtimes import disks_unavailable, namespaces_unavailable
 
-    names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
-    if ("StorageClass", DEFAULT_CLASS) in names:
-        return NoDisks("own class")
     if any(node.runtime == "cri" or node.isolation == "none" for node in nodes):
         return NoDisks("runtime")
     if lacking := disks_unavailable() or (namespaces_unavailable() and "mount namespaces"):
         return NoDisks("machine", lacking)
+    return None
+
+
+async def use_disks(client: Client, manifests: Sequence[Object]) -> NoDisks | None:
+    """Make the default StorageClass provide disk volumes. Returns why it cannot, or None."""
+    names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
+    if ("StorageClass", DEFAULT_CLASS) in names:
+        return NoDisks("own class")
     found = await client.get("storageclasses", DEFAULT_CLASS)
     metadata = {key: found["metadata"][key] for key in ("name", "annotations")}
     await client.delete("storageclasses", DEFAULT_CLASS)  # Its provisioner is immutable.

@@ -11,7 +11,7 @@ import anyio
 from anyio.abc import TaskStatus
 from attrs import evolve
 
-from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.api import Object, containers_of
 from kube_actors.campaign import Check, check_failure, find_unknown_name
 from kube_actors.campaign.runner import ClusterRun, CoalescingLoop, settle
 from kube_actors.chaos.plan import (
@@ -59,7 +59,9 @@ from kube_actors.chaos.run.clients import (
 )
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer
-from kube_actors.chaos.run.load import Load, require_port
+from kube_actors.chaos.run.helm import FailedInstall, Helm
+from kube_actors.chaos.run.installation import all_objects, chart_admission, install
+from kube_actors.chaos.run.load import Load
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import (
@@ -68,13 +70,13 @@ from kube_actors.chaos.run.real_pods import (
     real_nodes,
     spared_volumes,
     use_disks,
+    why_no_disks,
     write_back,
 )
-from kube_actors.chaos.run.storage import simulate_provisioners
+from kube_actors.chaos.run.storage import Storage
 from kube_actors.chaos.run.subjects import await_answers, choose_subjects
 from kube_actors.chaos.run.survey import Survey
 from kube_actors.chaos.run.timelines import Timelines
-from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
@@ -91,24 +93,6 @@ _TAIL_S: Final = 1.0
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
 _CRASHES: Final = ("kill", "container-exit", "oom-kill")
-
-
-async def _apply(plan: Plan, client: Client) -> None:
-    """Apply the manifests, after the namespaces that they use and do not define."""
-    manifests = objects_of(plan.manifests)
-    used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in manifests}
-    for name in sorted(used - {"default"}, key=str):
-        await client.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    await client.apply(plan.manifests, namespace=plan.namespace)
-    for probe in plan.probes:
-        require_port(probe, await client.get("services", probe.service, probe.namespace))
-    for request in (plan.requests.write, plan.requests.read) if plan.requests else ():
-        target = request.target
-        try:
-            service = await client.get("services", target.service, target.namespace)
-        except StatusError as error:
-            raise ValueError(f"--requests: {target}: {error.message}") from None
-        require_port(target, service, "--requests:")
 
 
 class ChaosRun(ClusterRun[Record]):
@@ -131,10 +115,19 @@ class ChaosRun(ClusterRun[Record]):
         self._before: Objects = {}
         self._writer: Writer | None = None
         self._placement: Placement | None = None
+        cluster = Cluster(**self._cluster_arguments()) if plan.real_time else None
+        is_real = cluster and real_nodes(cluster)
+        self._storage = Storage(all_objects(plan), "real" if is_real else "simulated")
         # A rehearsal would override the choices of a scheduler that the user has configured.
-        if plan.real_time and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
-            nodes = self.make_cluster().config.nodes
-            self._placement = Placement(Rehearsal(seed, nodes, partial(_apply, plan)).execute())
+        if cluster and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
+            self._placement = Placement(Rehearsal(seed, cluster.config.nodes, plan).execute())
+
+    def execute(self) -> Record:
+        """Make the run, and remove its files."""
+        try:
+            return super().execute()
+        finally:
+            self._storage.remove_files()
 
     def _add(self, **observations: Any) -> None:
         self._record = evolve(self._record, **observations)
@@ -145,6 +138,12 @@ class ChaosRun(ClusterRun[Record]):
 
     def make_cluster(self) -> Cluster:
         """Return the plan's cluster."""
+        arguments = self._cluster_arguments()
+        if ours := [*chart_admission(self._plan), *self._storage.admission()]:
+            arguments["admission"] = [*ours, *arguments.get("admission", ())]
+        return Cluster(**arguments)
+
+    def _cluster_arguments(self) -> dict[str, Any]:
         plan = self._plan
         arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
         arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
@@ -153,7 +152,7 @@ class ChaosRun(ClusterRun[Record]):
         if self._placement:
             plugins = arguments.get("scheduler_plugins", ())
             arguments["scheduler_plugins"] = [*plugins, self._placement.plugin]
-        return Cluster(**arguments)
+        return arguments
 
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         """Run ``main``, on skipped time if the plan asks for that."""
@@ -177,7 +176,7 @@ class ChaosRun(ClusterRun[Record]):
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until they are ready."""
-        plan, cluster, manifests = self._plan, self.cluster, objects_of(self._plan.manifests)
+        plan, cluster = self._plan, self.cluster
         self._mirror, self._dialer = cluster.mirror(), Dialer(cluster)
         lag_s = cluster.config.timings.endpoint_lag_s
         self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))
@@ -191,14 +190,10 @@ class ChaosRun(ClusterRun[Record]):
         if nodes:
             self.tasks.start_soon(self._containers.watch_cpu)
         if nodes and plan.skip_idle:
-            no_disks = await use_disks(cluster.client, nodes, manifests)
+            self._storage.has_disks = (no_disks := why_no_disks(nodes)) is None
+            no_disks = no_disks or await use_disks(cluster.client, all_objects(plan))
         await self._survey.start()
-        await _apply(plan, cluster.client)
-        if not nodes:
-            has_programs = bool(plan.cluster.get("images"))
-            self._notes += await simulate_provisioners(
-                cluster.client, manifests, has_programs=has_programs
-            )
+        await self._install()
         await self._await_start()
         left_out, uneven = await self._await_services()
         app = Application.of(objects := self._mirror.objects())
@@ -220,8 +215,32 @@ class ChaosRun(ClusterRun[Record]):
         self._load.aim(app, plan.probes, self._mirror.objects(), left_out=left_out, partial=uneven)
         self._add(scripted=self._scripted())
 
+    async def _install(self) -> None:
+        """Install the application, and begin to follow its objects."""
+        plan, client, storage = self._plan, self.cluster.client, self._storage
+        objects, charts = all_objects(plan), plan.installed_charts
+        await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
+        if is_real := bool(real_nodes(self.cluster)):
+            storage.provision(client, self.tasks)
+        helm = Helm(self.cluster, plan.recover_s)
+
+        def follow_hooks(plurals: set[str]) -> None:
+            helm.observe(self._mirror.objects())
+            self._follow_containers(plurals)
+
+        if charts:
+            self._mirror.on_change = follow_hooks
+            await self.tasks.start(self._follow)
+        try:
+            await install(plan, client, helm.install)
+        except FailedInstall as failure:
+            self._stop_for(failure.problem, failure.subject, self.now_s)
+            await anyio.sleep_forever()
+        if not is_real:
+            await storage.simulate(client, has_programs=bool(plan.cluster.get("images")))
+        await (self._mirror.catch_up() if charts else self.tasks.start(self._follow))
+
     async def _await_start(self) -> None:
-        await self.tasks.start(self._follow)
         objects = self._mirror.objects()
         if misspelt := find_unknown_name((*self._plan.always, *self._plan.expect), objects):
             raise ValueError(misspelt)
@@ -433,7 +452,7 @@ class ChaosRun(ClusterRun[Record]):
             scripted=self._scripted() if self._phase == "start" else self._record.scripted,
             has_skipped=self._plan.skip_idle and self._plan.jumps and is_skipping(),
             one_user=one_user(cluster),
-            notes=(*self._notes, *notices),
+            notes=(*self._storage.notes, *self._notes, *notices),
         )
 
     def _events(self) -> list[Object]:

@@ -10,8 +10,8 @@ from attrs import evolve
 from kube_actors.api import StatusError
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
-from kube_actors.chaos.plan import Experiment, Plan, sweep
-from kube_actors.chaos.report import Remedy, Result, Row, as_written, compared, patched, patches_of
+from kube_actors.chaos.plan import Experiment, Plan, patched, sweep
+from kube_actors.chaos.report import Remedy, Result, Row, as_written, compared, patches_of
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
 from kube_actors.chaos.search.series import serve_series
@@ -104,8 +104,9 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
     The patches may move pods, so a fault of the sweep is repeated on every node or zone. The user's
     checks are left out, because they may count replicas.
     """
-    manifests = patched(objects_of(plan.manifests), patches_of(rows), plan.namespace)
-    plan = evolve(plan, manifests=manifests, always=(), expect=(), repeats=0)
+    patches = patches_of(rows)
+    manifests = patched(objects_of(plan.manifests), patches, plan.namespace)
+    plan = evolve(plan, manifests=manifests, patches=patches, always=(), expect=(), repeats=0)
     runs = {
         row.result.group or row.result.name: row.result for row in rows if row.weakness.remedy.patch
     }

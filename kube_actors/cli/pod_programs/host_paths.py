@@ -20,6 +20,8 @@ def own_host_paths(objects: Sequence[Object]) -> list[Object]:
         path = source.get("path")
         if not (isinstance(path, str) and path.startswith("/")):
             continue
+        if path.startswith(f"{OWN_HOST_PATHS}/") and ".." not in path.split("/"):
+            continue
         if not os.path.exists(path) or (is_written and os.path.isdir(path)):
             source["path"] = OWN_HOST_PATHS + path
     return moved

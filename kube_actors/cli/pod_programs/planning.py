@@ -2,17 +2,20 @@
 
 from collections.abc import Collection, Sequence
 from copy import copy
+from functools import partial
 from pathlib import Path
 
 from attrs import evolve
 
+from kube_actors.api import Object
+from kube_actors.api.storage import PROVISIONED_BY
 from kube_actors.chaos import Plan
 from kube_actors.cli.pod_programs.choice import Choice
 from kube_actors.cli.pod_programs.host_paths import own_host_paths
 from kube_actors.cli.pod_programs.lines import image_lines
 from kube_actors.cli.pod_programs.scripting import script_unknown
 from kube_actors.cli.pod_programs.suggestions import Suggester
-from kube_actors.cli.pod_programs.usage import Usage
+from kube_actors.cli.pod_programs.usage import Usage, field_at
 from kube_actors.client import objects_of, read_manifest
 from kube_actors.node.images import SCRIPTED_IMAGE
 
@@ -36,7 +39,18 @@ def apply_choice(
     for each, value in zip(manifests, objects, strict=True):
         each.value = value
     images = plan.cluster["images"] | dict.fromkeys(unknown, SCRIPTED_IMAGE)
-    return evolve(plan, manifests=manifests, cluster={**plan.cluster, "images": images})
+    adapt = partial(_adapted, unknown, [obj for obj in objects if obj.get("kind") == "Service"])
+    cluster = {**plan.cluster, "images": images}
+    return evolve(plan, manifests=manifests, cluster=cluster, adapt=adapt)
+
+
+def _adapted(unknown: Collection[str], services: Sequence[Object], obj: Object) -> Object:
+    """Adapt an object that is being created. What a controller makes is scripted by its owner."""
+    provisioner = field_at(obj, "metadata", "annotations").get(PROVISIONED_BY, "")
+    if obj["kind"] == "PersistentVolume" and provisioner.startswith("kube-actors."):
+        return obj  # Its directory is the run's own.
+    is_owned = field_at(obj, "metadata").get("ownerReferences")
+    return own_host_paths([obj] if is_owned else script_unknown([obj], unknown, services))[0]
 
 
 def explain_choice(

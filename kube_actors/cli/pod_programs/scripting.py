@@ -6,6 +6,7 @@ from copy import deepcopy
 from typing import Any, Final
 
 from kube_actors.api import Object
+from kube_actors.chaos import HOOK
 from kube_actors.cli.pod_programs.usage import (
     declared_ports,
     field_at,
@@ -19,11 +20,13 @@ _HANDLERS: Final = ("exec", "grpc", "httpGet", "tcpSocket")
 _SLEEP: Final = re.compile(r"(?:\S*sh -\w*c +)?(?:\S*/)?sleep +([0-9]+)s?\b")
 
 
-def script_unknown(objects: Sequence[Object], unknown: Collection[str]) -> list[Object]:
+def script_unknown(
+    objects: Sequence[Object], unknown: Collection[str], services: Sequence[Object] = ()
+) -> list[Object]:
     """Return the objects with each container of these images set up for ``SCRIPTED_IMAGE``.
 
     Such a container listens on its ports and passes its probes, or exits at once if it is meant to
-    end.
+    end. ``services`` are those beyond the objects' own that may lead to it.
     """
     scripted = [deepcopy(obj) for obj in objects]
     for obj in scripted:
@@ -33,10 +36,12 @@ def script_unknown(objects: Sequence[Object], unknown: Collection[str]) -> list[
         taken = {port for each in (*main, *first) for port in declared_ports(each)}
         # A real container of the pod may listen on a port that it does not declare.
         is_alone = all(each in ours for each in main)
-        spare = set(target_ports(template, objects)) - taken if is_alone else set()
+        spare = set(target_ports(template, (*objects, *services))) - taken if is_alone else set()
+        may_end = spec.get("restartPolicy") in ("Never", "OnFailure")
+        is_hook = may_end and HOOK in field_at(obj, "metadata", "annotations")
         for container in ours:
             is_init = container in first and container.get("restartPolicy") != "Always"
-            if is_init or obj["kind"] in ("Job", "CronJob"):
+            if is_init or is_hook or obj["kind"] in ("Job", "CronJob"):
                 _script(container, ["exit"])
             else:
                 _script(

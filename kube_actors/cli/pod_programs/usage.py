@@ -121,10 +121,11 @@ def _stand_in(image: str, images: Mapping[str, Image]) -> tuple[Kind, str]:
         return "unknown", missing_program(server)
     if (key := catalogue.key_for(image)) is None:
         return "unknown", ""
+    version = catalogue.other_version(image)
     if (entry := images.get(key)) is None:
-        return "tool", f'the stock entry "{key}", with this machine\'s programs'
+        return "tool", f'the stock entry "{key}", with this machine\'s programs{version}'
     if isinstance(entry, PythonImage):
         return "python", f'the entry "{key}", Python from {entry.directory}'
     command = (*entry.entrypoint, *entry.arguments)
     what = f"on the stock entry for {entry.base}" if entry.base else "with this machine's programs"
-    return "program", f'the entry "{key}", {f"{command[0]} " if command else ""}{what}'
+    return "program", f'the entry "{key}", {f"{command[0]} " if command else ""}{what}{version}'

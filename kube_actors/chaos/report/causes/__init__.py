@@ -7,7 +7,7 @@ from kube_actors.chaos.report.causes.dependencies import find_dependencies
 from kube_actors.chaos.report.causes.diagnosis import Weakness, diagnose, why_not_ready
 from kube_actors.chaos.report.causes.hazards import find_hazards
 from kube_actors.chaos.report.causes.outage_causes import Kind, describe_state
-from kube_actors.chaos.report.causes.remedies import Remedy, as_written, patched
+from kube_actors.chaos.report.causes.remedies import Remedy, as_written
 from kube_actors.chaos.report.causes.signals import read_signals
 
 __all__ = [
@@ -19,7 +19,6 @@ __all__ = [
     "diagnose",
     "find_dependencies",
     "find_hazards",
-    "patched",
     "read_signals",
     "why_not_ready",
 ]

@@ -1,10 +1,9 @@
 """Remedies for an application's weaknesses, as strategic merge patches of its manifests. Pure."""
 
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Iterable, Set
 from typing import Any, Final, NamedTuple
 
-from kube_actors.api import BUILTIN, Object
-from kube_actors.api.patches import strategic_merge_patch
+from kube_actors.api import Object
 from kube_actors.chaos.plan import (
     HOSTNAME,
     ZONE,
@@ -13,6 +12,7 @@ from kube_actors.chaos.plan import (
     counts_old_pods,
     counts_own_pods,
     name_of,
+    patched,
     spread_constraint,
 )
 from kube_actors.node.runtimes import sleep_of
@@ -189,18 +189,3 @@ def as_written(patch: Object, manifests: Iterable[Object]) -> Object:
         if name_of(patch) in names
         else {**patch, "metadata": {"name": patch["metadata"]["name"]}}
     )
-
-
-def patched(manifests: Iterable[Object], patches: Sequence[Object], namespace: str) -> list[Object]:
-    """Return the manifests with the patches applied; ``namespace`` is that of those without one."""
-    found = []
-    for obj in manifests:
-        metadata = obj.get("metadata", {})
-        name = (
-            f"{obj['kind'].lower()}/{metadata.get('namespace') or namespace}/{metadata.get('name')}"
-        )
-        for patch in (patch for patch in patches if name_of(patch) == name):
-            kind = BUILTIN.of(patch)
-            obj = strategic_merge_patch(dict(obj), {"spec": patch["spec"]}, kind)
-        found.append(obj)
-    return found

@@ -1,0 +1,83 @@
+"""Lets Helm install a chart into a run's cluster, and keeps what became of its hooks."""
+
+import json
+import re
+import subprocess
+from pathlib import Path
+from typing import Final
+
+import anyio
+
+from kube_actors.api import Object
+from kube_actors.campaign import helm_environment
+from kube_actors.chaos.plan import HOOK, Chart, Objects, name_of
+from kube_actors.chaos.record import HookFails
+from kube_actors.cluster import Cluster
+
+_FAILED_HOOK: Final = re.compile(r"failed (?:pre|post)-install: (?!warning: Hook|unable to build)")
+"""Helm 3 and 4 begin so. The exceptions are hooks that the API rejects, which are invalid input."""
+_LAG_S: Final = 1.0
+"""Lets the last state and the log of a hook's pod arrive."""
+
+
+class FailedInstall(Exception):
+    """The hook ``subject``, or the release of that name, has a ``problem``."""
+
+    def __init__(self, problem: HookFails, subject: str) -> None:
+        super().__init__(problem.message)
+        self.problem, self.subject = problem, subject
+
+
+class Helm:
+    """Runs on the cluster's clock, so that a hook has ``timeout_s`` of skipped time."""
+
+    def __init__(self, cluster: Cluster, timeout_s: float) -> None:
+        self._cluster, self._timeout_s = cluster, timeout_s
+        self._hooks: dict[str, Object] = {}
+        self._pods: dict[str, dict[str, Object]] = {}
+
+    def observe(self, objects: Objects) -> None:
+        """Note the hooks and their pods, since a delete policy may remove them at once."""
+        for obj in (*objects.get("jobs", ()), *objects.get("pods", ())):
+            metadata = obj["metadata"]
+            owner = (metadata.get("ownerReferences") or [metadata])[0]["uid"]
+            if owner == metadata["uid"] and HOOK in (metadata.get("annotations") or ()):
+                self._hooks[owner] = obj
+            if obj["kind"] == "Pod":
+                seen = self._pods.setdefault(owner, {})
+                # The status of a pod that is being deleted no longer says why it waited.
+                if "deletionTimestamp" not in metadata or metadata["uid"] not in seen:
+                    seen[metadata["uid"]] = obj
+
+    def _write_kubeconfig(self, path: Path) -> None:
+        path.touch(0o600)
+        path.write_text(json.dumps(self._cluster.kubeconfig), "utf-8")
+
+    async def install(self, chart: Chart) -> None:
+        """Run ``helm install``.
+
+        Raises:
+            FailedInstall: A hook has failed, or has not ended in time.
+            ValueError: Helm or the API has rejected the chart.
+            OSError: Helm cannot be started.
+        """
+        self._hooks, self._pods = {}, {}
+        command = ["helm", "install", chart.release, str(chart.path), *chart.options]
+        command.append(f"--timeout={self._timeout_s:f}s")
+        with helm_environment() as env:
+            self._write_kubeconfig(Path(env["KUBECONFIG"]))
+            done = await anyio.run_process(
+                command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
+            )
+        if not done.returncode:
+            return
+        error = done.stderr.decode(errors="replace").rpartition("INSTALLATION FAILED: ")[2]
+        message = " ".join(error.split()) or f"it ended with code {done.returncode}"
+        if not _FAILED_HOOK.match(message):
+            raise ValueError(f"`helm install {chart.release}` failed: {message}")
+        await anyio.sleep(_LAG_S)
+        if not self._hooks:
+            raise FailedInstall(HookFails(message, ()), f"release/{chart.release}")
+        uid, hook = self._hooks.popitem()  # They run one at a time, until one fails.
+        pods = tuple(self._pods.get(uid, {}).values())
+        raise FailedInstall(HookFails(message, pods), name_of(hook))
