@@ -185,6 +185,8 @@ RAW_WRITERS = {
     "apiserver/auth/pki.py": {"write_private"},
     "campaign/runner/fork_server.py": {"rmtree"},
     "campaign/runner/forks.py": {"rmtree"},
+    "chaos/run/helm.py": {"write_private"},
+    "chaos/run/storage.py": {"remove_tree"},
     "cluster/assembly.py": {"remove_tree"},
     "kubeconfig/credentials.py": {"write_private"},
     "operators/deployment/dependencies.py": {"copytree", "write_bytes"},

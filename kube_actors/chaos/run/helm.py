@@ -13,6 +13,7 @@ from kube_actors.campaign import helm_environment
 from kube_actors.chaos.plan import HOOK, Chart, Objects, name_of
 from kube_actors.chaos.record import HookFails
 from kube_actors.cluster import Cluster
+from kube_actors.serialization import write_private
 
 _FAILED_HOOK: Final = re.compile(r"failed (?:pre|post)-install: (?!warning: Hook|unable to build)")
 """Helm 3 and 4 begin so. The exceptions are hooks that the API rejects, which are invalid input."""
@@ -49,10 +50,6 @@ class Helm:
                 if "deletionTimestamp" not in metadata or metadata["uid"] not in seen:
                     seen[metadata["uid"]] = obj
 
-    def _write_kubeconfig(self, path: Path) -> None:
-        path.touch(0o600)
-        path.write_text(json.dumps(self._cluster.kubeconfig), "utf-8")
-
     async def install(self, chart: Chart) -> None:
         """Run ``helm install``.
 
@@ -65,7 +62,7 @@ class Helm:
         command = ["helm", "install", chart.release, str(chart.path), *chart.options]
         command.append(f"--timeout={self._timeout_s:f}s")
         with helm_environment() as env:
-            self._write_kubeconfig(Path(env["KUBECONFIG"]))
+            write_private(Path(env["KUBECONFIG"]), json.dumps(self._cluster.kubeconfig).encode())
             done = await anyio.run_process(
                 command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
             )
