@@ -43,6 +43,9 @@ if settings.default.derandomize:
     providers._get_local_constants = lambda: providers._local_constants
 # No test may depend on what `kube-actors test` has kept from another.
 os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
+# No test may reach the developer's container engines, or use their logins.
+os.environ["DOCKER_HOST"] = os.environ["CONTAINER_HOST"] = "unix:///nonexistent"
+os.environ["DOCKER_CONFIG"] = "/nonexistent"
 # matplotlib would keep its list of fonts in the home directory.
 os.environ["MPLCONFIGDIR"] = str(Path(__file__).parents[1] / "build" / "matplotlib")
 # Every pytest that a test starts would spend a second on importing this plugin.

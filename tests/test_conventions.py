@@ -174,7 +174,7 @@ OWN_FILES = (
 """The writer, and the packages that write only to the kernel and to directories of their own."""
 RAW_WRITERS = {
     "chaos/run/clients/driver.py": {"open"},  # its pipes
-    "chaos/run/clients/file_client.py": {"write_text"},  # in its temporary directory
+    "chaos/run/clients/file_client.py": {"write_bytes"},  # in its temporary directory
     # It deletes only its own entries, and renames a client's to free names.
     "operators/scenario_recorder/credentials.py": {
         "copy",
@@ -198,6 +198,7 @@ RAW_WRITERS = {
     # Our state in a data directory.
     "cluster/addresses/claiming.py": {"unlink"},
     "cluster/directory.py": {"remove_tree", "rename", "write_private"},
+    "cluster/directory_owners.py": {"unlink", "write_private"},
     "cluster/etcd/endpoints.py": {"unlink", "write_private"},
     "cluster/keys.py": {"write_private"},
     "cluster/shutdown.py": {"unlink", "write_private"},

@@ -201,17 +201,18 @@ class Cluster(Assembly, PodStreaming, Checks):
         _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network, self._clock, self._ready_timeout_s = network, clock, ready_timeout_s
-        self._choose_store(protocol, engine, disk, snapshot)
-        self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
+        self._choose_parts(stages, protocol, engine, disk, snapshot)
 
-    def _choose_store(
+    def _choose_parts(
         self,
+        stages: Any,
         protocol: object,
         engine: Engine | None,
         disk: Callable[[int], Disk] | None,
         snapshot: bytes | None,
     ) -> None:
         config = self.config
+        self._kwok = stages and kwok_child(stages, self._every("apiserver"), config.timings)
         if protocol is not None:
             from kube_actors.cluster.custom_consensus import choose_protocol
 

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from kube_actors.host.command_init import FORWARDED, exit_code, init_command
     from kube_actors.host.outside import Child, start_outside
     from kube_actors.host.redirect import redirect_this_thread
+    from kube_actors.host.resolver import resolver_files
     from kube_actors.host.time_skipping import (
         ShiftedClocks,
         adjust_clock,
@@ -127,5 +128,6 @@ __all__ = [
     "has_subordinate_ids",
     "is_real_root",
     "mapped_ranges",
+    "resolver_files",
     "start_outside",
 ]

@@ -124,6 +124,7 @@ CHAOS = (
 
 def shell(home, script, **options):
     env = os.environ | {"PATH": ":".join((f"{home}/bin", *PATH)), "TMPDIR": f"{home}/tmp"}
+    del env["CONTAINER_HOST"], env["DOCKER_CONFIG"]
     command = [*as_user(home, **options), "bash", "-ec", script]
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     done = subprocess.run(command, cwd=home, env=env, text=True, check=False, **streams)
@@ -216,4 +217,6 @@ def test_without_subordinate_ids_an_image_that_needs_them_is_no_finding(home):
         home, f"{script} --masters 1 --nodes 1 --recover 20s", has_subordinate_ids=False
     )
     assert code == 2, output
-    assert re.search("shop/shop exits.*usermod --add-subuids.*chown", output), output
+    assert re.search(
+        "(?s)chown.*perhaps only for lack of subordinate IDs.*usermod --add-subuids", output
+    ), output

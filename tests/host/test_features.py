@@ -8,7 +8,8 @@ import pytest
 
 from kube_actors.host.features import FEATURES, namespaces
 from kube_actors.host.user_ids import parse_ranges
-from tests.namespaces import without_namespaces
+from tests.namespaces import offline, without_namespaces
+from tests.powerless import powerless
 
 
 def test_subordinate_ids_are_those_of_the_name_and_of_the_number_without_overlaps():
@@ -43,3 +44,40 @@ def test_the_doctor_finds_what_works_and_says_how_to_mend_the_rest():
     assert "no   mount and PID namespaces: unshare" in output
     assert "without it: no image runs" in output
     assert "to mend it: sudo sysctl user.max_user_namespaces=" in output
+
+
+POD = """
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec:
+  volumes: [%s]
+  containers: [{name: app, image: busybox, args: [sh, -c, "%s"], volumeMounts: [%s]}]
+"""
+CHAOS = "chaos run --skip-idle --masters 1 --nodes 1 --recover 20s -f"
+
+
+@pytest.mark.system("runc")
+@pytest.mark.parametrize(
+    ("words", "code", "said"),
+    [
+        ("doctor", 0, "no   network namespaces: Operation not permitted"),
+        ("run -- true", 2, "pods cannot have their own namespaces here (mount"),
+        ("run --runtime oci -- true", 2, "real images need mount and PID namespaces"),
+        (f"{CHAOS} volume.yaml --runtime oci", 2, "real images need mount and PID namespaces"),
+        (f"{CHAOS} volume.yaml --client client.py", 2, "to mend it"),
+        (f"{CHAOS} volume.yaml", 2, "perhaps only for lack of mount and PID namespaces"),
+        (f"{CHAOS} broken.yaml", 1, "no fault: FAILED"),
+    ],
+)
+def test_powerless_namespaces_are_never_a_finding_and_hide_none(tmp_path, words, code, said):
+    volume = "{name: v, emptyDir: {}}", "cd /volume && sleep 999", "{name: v, mountPath: /volume}"
+    (tmp_path / "volume.yaml").write_text(POD % volume)
+    (tmp_path / "broken.yaml").write_text(POD % ("", "exit 1", ""))
+    (tmp_path / "client.py").write_text("def write(value): pass\ndef read(): return []")
+    command = [*offline(), *powerless(as_user=True), sys.executable, "-m", "kube_actors"]
+    done = subprocess.run(
+        [*command, *words.split()], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
+    output = done.stdout + done.stderr
+    assert (done.returncode, said in output, "Traceback" in output) == (code, True, False), output

@@ -7,6 +7,7 @@ from kube_actors.chaos.judge.exemptions import LEFT_OUT, RESTART
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
+    Limited,
     LongOutage,
     ManyErrors,
     RunFinding,
@@ -32,6 +33,7 @@ __all__ = [
     "UnusableClient",
     "CutShort",
     "FewRequests",
+    "Limited",
     "LongOutage",
     "ManyErrors",
     "RunFinding",

@@ -129,9 +129,16 @@ class Unstartable:
     """A container that the simulation does not support, or that the machine cannot run."""
 
     container: str
-    cause: Literal["unsupported", "not created", "not installed", "one user"]
+    cause: Literal["unsupported", "not created", "not installed"]
     message: str
-    lack: str = ""
+
+
+@frozen
+class Limited:
+    """The application did not start, on a machine with a ``lack`` that may explain that."""
+
+    stop: Stop
+    lack: str
 
 
 @frozen
@@ -141,7 +148,7 @@ class UnusableClient:
     stop: Stop
 
 
-Trouble = Stall | Starvation | Unstartable | UnusableClient
+Trouble = Stall | Starvation | Unstartable | UnusableClient | Limited
 
 
 @frozen

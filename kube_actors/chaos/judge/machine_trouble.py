@@ -7,10 +7,11 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kube_actors.api import Object, container_statuses
+from kube_actors.api import Object
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
+    Limited,
     LongOutage,
     ManyErrors,
     RunFinding,
@@ -25,6 +26,7 @@ from kube_actors.chaos.judge.findings import (
 )
 from kube_actors.chaos.plan import REQUEST_S, Plan
 from kube_actors.chaos.record import HookFails, NoFirstResponse, Record, Stop
+from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.runtimes import Property
 
 _NOT_STARTED: Final = ("StartError", "CreateContainerError", "RunContainerError")
@@ -33,6 +35,7 @@ _EXHAUSTED: Final = re.compile(
     "No space left on device|Too many open files|Cannot allocate memory"
     "|Resource temporarily unavailable"
 )
+_SHARED_PORT: Final = re.compile("address already in use|EADDRINUSE", re.IGNORECASE)
 _NOT_FOUND_CODE: Final = 127
 """The exit code of a shell that finds no such command, and of the loader without a library."""
 _NO_MODULE: Final = re.compile(r"(?:ModuleNotFoundError|\S*python[\d.]*): No module named \S+")
@@ -59,7 +62,7 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
     if any(isinstance(found.detail, of_data) for found in findings):
         return None
     if record.stop and findings[0].invariant in ("start", "recovery"):
-        return _unstartable(record) or _starved_until(record.stop, record)
+        return _unstartable(record) or _starved_until(record.stop, record) or _lacking(record)
     causes = [_stall_at(found, record) or _starved_past(found, record) for found in findings]
     return causes[0] if all(causes) else None
 
@@ -128,14 +131,23 @@ def _unstartable(record: Record) -> Unstartable | None:
                     return Unstartable(name, "not installed", " | ".join(ended.lines))
                 if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
                     return Unstartable(name, "not installed", line)
-                if record.one_user and _is_image(pod, name):
-                    return Unstartable(name, "one user", " | ".join(ended.lines), record.one_user)
     return None
 
 
-def _is_image(pod: Object, name: str) -> bool:
-    container = container_statuses(pod).get(name.partition("/")[2], {})
-    return str(container.get("containerID")).startswith("oci:")
+def _lacking(record: Record) -> Limited | None:
+    """Find a missing feature that this application needs, and so may explain its failed start."""
+    pods, events = record.objects.get("pods", ()), record.objects.get("events", ())
+    volumes = (each["name"] for pod in pods for each in pod["spec"].get("volumes", ()))
+    is_needed = {
+        NAMESPACES.name: any(not name.startswith("kube-api-access") for name in volumes),
+        NFTABLES.name: any(event.get("reason") == "PortConflict" for event in events)
+        or any(_SHARED_PORT.search(line) for ended in record.exits for line in ended.lines),
+        SUBORDINATE_IDS.name: any(ended.code for ended in record.exits),
+    }
+    for name, reason in record.lacks.items():
+        if record.stop and is_needed[name]:
+            return Limited(record.stop, f"{name}: {reason}")
+    return None
 
 
 def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str]]:

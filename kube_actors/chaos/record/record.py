@@ -68,7 +68,7 @@ class Record:
         scripted: The images of the first pods that did not run.
         real_pod_faults: The names of the faults inside a pod that reach its real pods.
         has_skipped: True if the clock could jump over idle time.
-        one_user: Why a container of a real image has only one user, if that is so.
+        lacks: After a failed start, why the machine lacks each feature that real pods may need.
     """
 
     seed: int
@@ -117,7 +117,7 @@ class Record:
     scripted: frozenset[str] = frozenset()
     real_pod_faults: frozenset[str] = frozenset()
     has_skipped: bool = False
-    one_user: str = ""
+    lacks: Mapping[str, str] = Factory(dict)
     notes: tuple[Note, ...] = ()
 
     @property

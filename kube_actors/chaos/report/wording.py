@@ -8,6 +8,7 @@ from kube_actors.api.storage import SIMULATED_VOLUMES
 from kube_actors.chaos.judge import (
     CutShort,
     FewRequests,
+    Limited,
     LongOutage,
     ManyErrors,
     RunFinding,
@@ -316,6 +317,9 @@ def _set_up_error(record: Record, verdict: RunVerdict) -> str:
             assert isinstance(stop.problem, NoFirstResponse)
             text = f"the client does not work: {_stop(stop, record, verdict)}"
             return "\n".join(filter(None, (text, stop.problem.rejection.traceback)))
+        case Limited(stop, lack):
+            failure = _stop(stop, record, verdict)
+            return f"{stop.object} did not start, perhaps only for lack of {lack}\n{failure}"
     return describe_trouble(trouble)
 
 
@@ -331,9 +335,6 @@ def describe_trouble(trouble: Stall | Starvation | Unstartable) -> str:
             return f"{name} cannot run on virtual time: {message}; {advice}"
         case Unstartable(name, "not created", message):
             return f"this machine cannot start {name}: {message}"
-        case Unstartable(name, "one user", message, lack):
-            why = f"perhaps only because it has no subordinate IDs: {lack}"
-            return f"{name} exits, {why}. Its last lines: {message}"
     return f"this machine lacks something that {trouble.container} needs: {trouble.message}"
 
 

@@ -14,7 +14,7 @@ from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec
 from kube_actors.host import has_other_ids
-from kube_actors.host.features import SUBORDINATE_IDS
+from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
 
@@ -27,11 +27,16 @@ def real_nodes(cluster: Cluster) -> list[NodeSpec]:
     return [node for node in cluster.config.nodes if node.runtime != "simulated"]
 
 
-def one_user(cluster: Cluster) -> str:
-    """Return why the containers of real images cannot change their user, or ""."""
-    if has_other_ids() or all(node.runtime not in IMAGE_RUNTIMES for node in cluster.config.nodes):
-        return ""
-    return SUBORDINATE_IDS.obstacle() or "run this below `unshare --map-auto --map-root-user`"
+def lacks_of(cluster: Cluster) -> dict[str, str]:
+    """Return why each feature is missing that this cluster's real pods would have used."""
+    nodes = [node for node in real_nodes(cluster) if node.runtime != "cri"]
+    needed = [NAMESPACES] * any(node.isolation != "none" for node in nodes)
+    needed += [NFTABLES] * bool(nodes and cluster.wiring.fabric is None)
+    lacks = {feature.name: feature.obstacle() for feature in needed if feature.lack()}
+    if not has_other_ids() and any(node.runtime in IMAGE_RUNTIMES for node in nodes):
+        unmapped = "run this below `unshare --map-auto --map-root-user`"
+        lacks[SUBORDINATE_IDS.name] = SUBORDINATE_IDS.obstacle() or unmapped
+    return lacks
 
 
 def pod_faults(cluster: Cluster) -> frozenset[str]:

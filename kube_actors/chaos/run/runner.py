@@ -65,7 +65,7 @@ from kube_actors.chaos.run.load import Load
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import (
-    one_user,
+    lacks_of,
     pod_faults,
     real_nodes,
     spared_volumes,
@@ -451,7 +451,7 @@ class ChaosRun(ClusterRun[Record]):
             programs=frozenset(filter(self._dialer.runs, images)),
             scripted=self._scripted() if self._phase == "start" else self._record.scripted,
             has_skipped=self._plan.skip_idle and self._plan.jumps and is_skipping(),
-            one_user=one_user(cluster),
+            lacks=lacks_of(cluster) if self._phase == "start" else {},
             notes=(*self._storage.notes, *self._notes, *notices),
         )
 

@@ -116,6 +116,7 @@ def _layers(manifest: _Json) -> Iterator[_Json]:
 
 
 def digest_in(descriptor: Mapping[str, str]) -> str:
+    """Return a descriptor's digest. Raises BadImage."""
     return sha256_digest(descriptor["digest"])
 
 
@@ -124,6 +125,7 @@ def _digest_of(data: bytes) -> str:
 
 
 def read_document(fetch: Fetch, kind: str, reference: str) -> bytes:
+    """Read a manifest or a configuration, and check it if its name is a digest. Raises BadImage."""
     with fetch(kind, reference) as source:
         data = source.read(_DOCUMENT_BYTES_MAX + 1)
     if len(data) > _DOCUMENT_BYTES_MAX:

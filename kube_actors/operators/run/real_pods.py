@@ -2,11 +2,10 @@
 
 import math
 import socket
-from collections.abc import AsyncIterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address, ip_network
-from typing import Any, Final
+from typing import Final
 
 import anyio
 from anyio.abc import ByteStream, TaskGroup
@@ -16,7 +15,7 @@ from kube_actors.api import Object
 from kube_actors.cluster import Cluster
 from kube_actors.host import has_other_ids, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
-from kube_actors.node.runtimes import ImageSpec, ImageState, Session, SessionConfig
+from kube_actors.node.runtimes import ImageSpec, ImageState, ProcessRuntime
 from kube_actors.operators.plan import ImageUnusable
 from kube_actors.operators.record import Record
 from kube_actors.operators.run.observer import Observer
@@ -74,27 +73,9 @@ class RealPods:
     def script_exec(self, stand_ins: StandIns) -> None:
         """Let the stand-ins' rules answer ``exec`` before a container does."""
         for machine in self._cluster.faults.machines.values():
-            runtime: Any = machine.runtime
-            if runtime is not None:
-                runtime.open_session = partial(self._open_session, stand_ins, runtime.open_session)
-
-    @asynccontextmanager
-    async def _open_session(
-        self, stand_ins: StandIns, open_real: Any, container_id: str, config: SessionConfig
-    ) -> AsyncIterator[Session]:
-        names = (
-            (pod["metadata"]["name"], container["name"])
-            for pod in self._pods()
-            for container in container_statuses(pod)
-            if container.get("containerID") == container_id
-        )
-        target = next(names, None) if config.command else None
-        if target and (scripted := stand_ins.exec(*target, config.command, is_real=True)):
-            yield scripted
-            return
-        real: AbstractAsyncContextManager[Session] = open_real(container_id, config)
-        async with real as session:
-            yield session
+            runtime: object = machine.runtime
+            if isinstance(runtime, ProcessRuntime):
+                runtime.on_exec = partial(stand_ins.exec, is_real=True)
 
     def are_changing(self) -> bool:
         """Check whether an image is being pulled, or a pod is starting, stopping or completing."""

@@ -14,11 +14,12 @@ from anyio.abc import ByteStream
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import connection_handler
+from kube_actors.host import resolver_files
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
 from kube_actors.node.runtimes import process
 from kube_actors.operators.record import NamespacesDenied
 from kube_actors.operators.runners.network import API_NAMES
-from kube_actors.operators.runners.protocol import RealNetwork, Stage
+from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
 from kube_actors.operators.runners.servers import STREAM_ERRORS
 from kube_actors.outbound import connect_socket, connect_tcp
@@ -74,7 +75,8 @@ class Namespaces:
     def prepared(self) -> Iterator[None]:
         """Write the pod's files, and open the control socket for the namespace setup script."""
         stage = self._stage
-        resolver = _resolver_files(stage.real_network) if stage.real_network else {}
+        network = stage.real_network
+        resolver = resolver_files(network.name_server, network.searches) if network else {}
         stage.write_files({**stage.account_files(), **resolver, **stage.files})
         (stage.directory / "control").unlink(missing_ok=True)
         self._write_hosts()
@@ -162,17 +164,6 @@ class Namespaces:
                     return
             if self._control:
                 await self._serve_api(BareStream(accepted))
-
-
-def _resolver_files(network: RealNetwork) -> dict[str, bytes]:
-    """Return the files with which names resolve as in a pod."""
-    server, searches = network.name_server, " ".join(network.searches)
-    files = {"/etc/resolv.conf": f"nameserver {server}\nsearch {searches}\noptions ndots:5\n"}
-    with suppress(OSError):  # The machine may ask a daemon of its own.
-        lines = Path("/etc/nsswitch.conf").read_bytes().decode(errors="replace").splitlines()
-        kept = (line for line in lines if not line.startswith("hosts:"))
-        files["/etc/nsswitch.conf"] = "\n".join((*kept, "hosts: files dns", ""))
-    return {path: text.encode() for path, text in files.items()}
 
 
 async def _accept(listener: socket.socket) -> socket.socket:

@@ -210,7 +210,8 @@ async def open_file_client(
     Raises:
         ValueError: The cluster's network cannot have such a client.
     """
-    from kube_actors.node.runtimes.process import covering_prefix
+    from kube_actors.host import resolver_files
+from kube_actors.node.runtimes.process import covering_prefix
 
     wiring = cluster.wiring
     if not wiring.name_servers:
@@ -229,12 +230,7 @@ async def open_file_client(
 
 def _write_resolver_files(directory: Path, server: str, namespace: str) -> dict[str, str]:
     """Write files with which names resolve as in a pod. Returns them by the path to cover."""
-    searches = f"{namespace}.svc.cluster.local svc.cluster.local cluster.local"
-    files = {"/etc/resolv.conf": f"nameserver {server}\nsearch {searches}\noptions ndots:5\n"}
-    with suppress(OSError):  # The machine may ask a daemon of its own.
-        lines = Path("/etc/nsswitch.conf").read_text("utf-8", "replace").splitlines()
-        kept = (line for line in lines if not line.startswith("hosts:"))
-        files["/etc/nsswitch.conf"] = "\n".join((*kept, "hosts: files dns", ""))
-    for path, text in files.items():
-        (directory / Path(path).name).write_text(text, encoding="utf-8")
+    searches = (f"{namespace}.svc.cluster.local", "svc.cluster.local", "cluster.local")
+    for path, content in (files := resolver_files(server, searches)).items():
+        (directory / Path(path).name).write_bytes(content)
     return {path: str(directory / Path(path).name) for path in files}

@@ -146,7 +146,9 @@ class Writer:
         """
         for at_s in sorted(times_s):
             await anyio.sleep(max(at_s - _LAST_WRITES_S - self._now_s(), 0))
-            while self._now_s() < at_s and not await self._write():
+            while self._now_s() < at_s:
+                if await self._write():
+                    break
                 await anyio.sleep(_LAST_PAUSE_S)
 
     def restart_clock(self) -> None:

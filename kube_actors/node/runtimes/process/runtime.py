@@ -83,6 +83,8 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
     """
 
     uses_files = True
+    on_exec: Callable[[str, str, Sequence[str]], Session | None] | None = None
+    """If set, gets the pod, container and command of each exec session, and may answer it."""
 
     def __init__(
         self,
@@ -354,6 +356,11 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         container = self._containers.get(container_id)
         if container is None or container.group is None:
             raise RuntimeRefused("NotRunning", "container is not running")
+        if self.on_exec and config.command:
+            pod = self._pods[container.config.pod_uid].config.name
+            if session := self.on_exec(pod, container.config.name, config.command):
+                yield session
+                return
         if config.command:
             stdin = Stdin.of(is_open=config.stdin, tty=config.tty)
             with refused_as("ExecError"):
