@@ -57,7 +57,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
     "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
     "--max-drain": ("Fail if a pod holds up a drain for longer.", _LIMIT),
-    "--max-stale": ("Fail if reads lack a value for longer, or have one that vanishes.", _LIMIT),
+    "--max-stale": ("Fail if a read lacks an older value, or has one that vanishes.", _LIMIT),
     "--always": ("Checks that hold after every change.", _PATHS),
     "--expect": ("Checks that hold after recovery.", _PATHS),
     "--model": ("The model of the pods' history [default: the first that fits].", {}),

@@ -10,6 +10,7 @@ from attrs import evolve
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan import Application, Limits, combination, find_groups, is_spent, sweep
 from kube_actors.chaos.plan import with_members as resolved
+from kube_actors.chaos.plan.groups import ranked
 from tests.chaos.judge.records import REQUESTS
 from tests.chaos.test_verdict import app as manifests_of
 
@@ -205,3 +206,15 @@ def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
     assert baseline.groups[0].members[0] == "pod/default/db-1"
     assert split.name == "partition of the primary of db from its peers"
     assert {each.invariant for each in split.violations} == invariants
+
+
+@pytest.mark.parametrize(
+    ("packets", "first"),
+    [
+        ({("", "b"): 60}, "b"),
+        ({("a", "b"): 40, ("b", "c"): 40, ("a", "c"): 40, ("web", "c"): 30}, "c"),
+        ({("b", "a"): 30, ("b", "c"): 30, ("", "a"): 90}, "b"),
+    ],
+)
+def test_clients_decide_the_primary_only_if_replication_does_not(packets, first):
+    assert ranked(list("abc"), packets)[0] == first

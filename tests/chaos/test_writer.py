@@ -211,14 +211,12 @@ def test_a_replica_that_is_late_at_first_is_neither_left_out_nor_a_standby(is_fo
     ]
 
 
-@pytest.mark.anyio
-async def test_writes_are_acknowledged_just_before_each_crash():
-    class Client:
-        async def write(self, value):
-            await anyio.sleep(0.005)
-            times_s.append(anyio.current_time() - began_s)
+def test_a_read_of_single_values_shows_how_long_a_copy_was_frozen(plan):
+    def read(store, rows):
+        frozen = {row for row, _ in store.rows[30:]} if store.count < 75 else set()
+        return 200, [row for row in rows if row not in frozen]
 
-    times_s, began_s = [], anyio.current_time()
-    await Writer(None, Client(), "", lambda: anyio.current_time() - began_s).write_until([9, 2])
-    assert all(any(0 < at_s - each < 0.02 for each in times_s) for at_s in (2, 9))
-    assert len(times_s) < 30
+    late = faults.Schedule([faults.Entry(80, faults.Partition("pod[app=web]"), 1)])
+    found = evolve(plan(Store(read=read), "?$VALUE"), schedule=late)
+    result = chaos.run_once(evolve(found, limits=chaos.Limits(stale_s=20)), 0)
+    assert result.violation.invariant == "stale-reads"

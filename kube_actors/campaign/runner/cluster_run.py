@@ -148,12 +148,17 @@ class ClusterRun(ABC, Generic[R]):
         began_s = anyio.current_time()
         for entry in schedule.entries:
             await anyio.sleep_until(began_s + entry.at_s)
+            began_s += await self.lead_up_to(entry)
             try:
                 self.inject(entry)
             except (UnknownTarget, UnsupportedFault) as error:
                 self.skipped.append(f"{entry}: {error}")
         await anyio.sleep_until(began_s + end_s)
         self.cluster.faults.heal()
+
+    async def lead_up_to(self, entry: Entry) -> float:
+        """Do what must directly precede a fault, and return by how much that delays the rest."""
+        return 0.0
 
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry for ``play``. Raises UnknownTarget or UnsupportedFault."""

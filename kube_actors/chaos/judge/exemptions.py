@@ -41,8 +41,11 @@ UNACKNOWLEDGED_WRITE: Final = Exemption(
 )
 STALE_READ: Final = Exemption(
     "stale-read",
-    "A read during the faults lacked a value that was known to be there, and `--max-stale` allows "
-    "that or was not given.",
+    "A read lacked a value that was known to be there, and `--max-stale` allows that or was not "
+    "given.",
+)
+FAILED_READ: Final = Exemption(
+    "reads-failed", "A read during the faults failed, and the final reads succeeded."
 )
 VANISHED_READ: Final = Exemption(
     "vanished-read",
@@ -74,6 +77,7 @@ EXEMPTIONS: Final = (
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,
     STALE_READ,
+    FAILED_READ,
     VANISHED_READ,
     UNDECIDED_HISTORY,
     MISSED_FAULT,

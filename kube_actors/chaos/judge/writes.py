@@ -8,6 +8,7 @@ from typing import Final
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import (
+    FAILED_READ,
     LAGGING_REPLICA,
     STALE_READ,
     STANDBY_REPLICA,
@@ -42,11 +43,16 @@ def reads_left_s(check: WriteCheck, history: WriteHistory) -> float:
     first_seen_s = {read.counts: read.ended_s for read in reversed(answered)}
     changed_s = max(first_seen_s.values())
     audit = cache(partial(_audit, check, history))
-    if any(audit(read.counts).lost for read in _last_answers(history)):
+    last = [audit(read.counts) for read in _last_answers(history)]
+    if any(each.lost for each in last):
         since_s, needed_s = changed_s, check.settle_s
     else:
-        recent = (read for read in answered if read.ended_s >= changed_s)
-        since_s = max([changed_s, *(read.ended_s for read in recent if audit(read.counts).lost)])
+        is_doubled = any(each.duplicated for each in last)
+        audits = ((read.ended_s, audit(read.counts)) for read in answered)
+        wrong_s = (
+            at_s for at_s, each in audits if each.lost or (each.duplicated and not is_doubled)
+        )
+        since_s = max([changed_s, *wrong_s])
         needed_s = max(check.watch_s, check.settle_s if _went_back(answered) else 0)
     return max(needed_s - max(history.rounds[-1][0].began_s - since_s, 0), 0)
 
@@ -64,10 +70,13 @@ def _failed_read(history: WriteHistory) -> Read | None:
 
 
 def _last_answers(history: WriteHistory) -> list[Read]:
-    """Return the last read that succeeded, of each replica that is still ready."""
+    """Return the last read that succeeded, of each replica that no other has replaced."""
     reads = (read for reads in history.rounds for read in reads if read.counts is not None)
     last = {read.replica: read for read in reads}
-    return [last[read.replica] for read in history.rounds[-1] if read.replica in last]
+    # One that is no longer ready has not caught up by leaving.
+    most = max(reversed(history.rounds), key=len)
+    names = dict.fromkeys(read.replica for read in (*history.rounds[-1], *most))
+    return [last[name] for name in list(names)[: len(most)] if name in last]
 
 
 def _went_back(reads: Sequence[Read]) -> bool:
@@ -155,18 +164,18 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
 
 
 def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observations]:
-    """Return what the reads during the faults lacked, and what they had that is gone."""
+    """Return what the reads during and after the faults lacked, and what they had that is gone."""
     check, history = plan.write_check, record.writes
     if check is None or history is None or reads_left_s(check, history):
         return None, []
     final = {value for read in _last_answers(history) for value, _ in read.counts or ()}
     reads = [
         SetRead(read.began_s, read.ended_s, dict(read.counts), read.asked)
-        for read in history.during
+        for read in (*history.during, *(read for each in history.rounds for read in each))
         if read.counts is not None
     ]
-    if not reads:
-        return None, []
+    answered = [read.counts is not None for read in history.during]
+    failed: Observations = [Exempted(FAILED_READ, history.subject)] * (not all(answered))
     audit = audit_reads(reads, history.acknowledged_s, final)
     # A read of single values asks only for acknowledged ones, whose loss is another finding.
     is_whole = all(read.asked is None for read in history.rounds[-1])
@@ -178,5 +187,7 @@ def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observati
         return audit, [
             RunFinding(invariant, history.subject, record.end_s, StaleReads(audit, limit_s))
         ]
+    if not any(answered):
+        return None, failed
     exemptions = ((STALE_READ, audit.stale_s), (VANISHED_READ, audit.vanished))
-    return audit, [Exempted(exemption, history.subject) for exemption, seen in exemptions if seen]
+    return audit, [*failed, *(Exempted(each, history.subject) for each, seen in exemptions if seen)]

@@ -1,5 +1,6 @@
 """The groups of pods that replicate among themselves, as their traffic shows them. Pure."""
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import combinations, product
 from typing import NamedTuple
@@ -12,6 +13,7 @@ from kube_actors.faults import Fault, Selector, UnknownTarget, parse_selectors
 
 Packets = Mapping[tuple[str, str], int]
 """The number of packets by the names of the pod that sent them, and of the one that got them."""
+_CLEAR_PACKETS, _CLEAR_LEAD = 15, 1.2
 
 
 class Group(NamedTuple):
@@ -29,13 +31,17 @@ class Group(NamedTuple):
 def ranked(pods: Collection[str], packets: Packets) -> tuple[str, ...]:
     """Order pods by how many packets each exchanged with the others.
 
-    A primary comes first: it talks to each replica, which talks mostly to the primary.
+    A primary comes first: it talks to each replica, which talks mostly to the primary. If none
+    stands out, as when replication is batched, the packets of clients count too.
     """
-
-    def exchanged(pod: str) -> int:
-        return sum(packets.get((pod, peer), 0) + packets.get((peer, pod), 0) for peer in pods)
-
-    return tuple(sorted(pods, key=lambda pod: (-exchanged(pod), pod)))
+    inside, total = Counter[str](), Counter[str]()
+    for pair, count in packets.items():
+        for pod in set(pair).intersection(pods):
+            total[pod] += count
+            inside[pod] += count * all(each in pods for each in pair)
+    first, second, *_ = *sorted(inside.values(), reverse=True), 0, 0
+    counts = inside if first >= max(_CLEAR_PACKETS, _CLEAR_LEAD * second) else total
+    return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))
 
 
 def find_groups(app: Application, ever: Packets, lately: Packets) -> tuple[Group, ...]:

@@ -164,7 +164,7 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
         rest = f"; not counting {unread} run{'s' * (unread != 1)} that ended before the final reads"
         lines.append(summarize_writes(audits) + rest * bool(unread))
     if text := describe_reads([result.reads for result in results if result.reads]):
-        lines.append(f"reads during the faults: {text}")
+        lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
     checked = {name for run in results for name in run.evidence.checked}
     limited = checked & {"max-outage", "max-errors", "max-drain"}

@@ -274,7 +274,8 @@ def _wrong_writes(found: WrongWrites) -> str:
     if len(audit.lost) == audit.acknowledged:
         return f"{text}. If that is not so, check that a read has the values, and removes none"
     if len(audit.duplicated) == audit.acknowledged:
-        return f"{text}. If the read's response has each value several times, set read.occurrences"
+        advice = "return it once from read(), or give a requests file `read.occurrences`"
+        return f"{text}. If a read has each value several times, {advice}"
     return text
 
 

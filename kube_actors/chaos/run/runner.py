@@ -1,6 +1,7 @@
 """One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -92,6 +93,7 @@ from kube_actors.host import is_skipping, real_time_only, skipped_time, skipping
 _TAIL_S: Final = 1.0
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
+_LEAD_S, _LAST_WRITES = 3.0, 3
 _CRASHES: Final = ("kill", "container-exit", "oom-kill")
 
 
@@ -335,9 +337,6 @@ class ChaosRun(ClusterRun[Record]):
         self._start_for_run(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
         if self._writer:
             self._start_for_run(self._writer.watch)
-        if self._writer and plan.real_time:
-            crashes_s = [each.at_s for each in schedule.entries if each.fault.name in _CRASHES]
-            self._start_for_run(partial(self._writer.write_until, crashes_s))
         if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
             self._start_for_run(partial(self._timelines.watch_drains, self))
         endless = any(
@@ -387,6 +386,8 @@ class ChaosRun(ClusterRun[Record]):
             self._load.stop()
             self._add(writes=await self._writer.read_back(plan.read_timeout_s, self._reads_left_s))
             await self._outlast_crashes(healed_s, crashes)
+            if (found := self._problem(())) and isinstance(found[0], NotReady):
+                await self._settle(plan.expect)
 
     async def _outlast_crashes(self, healed_s: float, known: int) -> int:
         """After a new crash, wait until all is well for longer than any crashed server had run.
@@ -397,6 +398,37 @@ class ChaosRun(ClusterRun[Record]):
         if len(lives_s := self._containers.lives_s(healed_s)) > known:
             await self._settle(self._plan.expect, max(lives_s) + _STABLE_S)
         return len(self._containers.lives_s(healed_s))
+
+    async def lead_up_to(self, entry: Entry) -> float:
+        """Rank the members again after earlier faults, and write just before a crash.
+
+        A store that syncs a little later then has something to lose. During or right after another
+        fault, a write could hang, and so part faults that belong together.
+        """
+        writer, began_s = self._writer, self.now_s
+        ends_s = (each.end_s or math.inf for each in self.injections.values())
+        if not writer or began_s < max(ends_s, default=-math.inf) + _LEAD_S:
+            return 0.0
+        steps: list[Callable[[], Awaitable[None]]] = []
+        if self.injections and has_members(entry.fault):
+            steps.append(partial(self._survey.measure, writer.burst))
+        if self._plan.real_time and entry.fault.name in _CRASHES:
+            steps.append(partial(writer.burst, _LAST_WRITES))
+        for step in steps:
+            await self._await_briefly(step)
+        return self.now_s - began_s
+
+    async def _await_briefly(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Work that takes longer goes on, since a write must not be cancelled."""
+
+        async def run() -> None:
+            await work()
+            done.set()
+
+        done = anyio.Event()
+        self._start_for_run(run)
+        with anyio.move_on_after(_LEAD_S):
+            await done.wait()
 
     def inject(self, entry: Entry) -> FaultHandle:
         """Inject one entry, and record it if the injector rejects it."""

@@ -39,7 +39,7 @@ def reads(*rounds, before="a a", during=""):
     """Return a history of the acknowledged writes a and b, and of x, which failed.
 
     A round has a word for each replica: the values that it had, or "!" if its read failed. The
-    rounds are 5 s apart. ``during`` has a word for each read from 4 s on, a second apart.
+    rounds are 5 s apart, from 10 s on. ``during`` has a word for each read from 4 s on, a second apart.
     """
 
     def round_of(words, time_s):
@@ -56,7 +56,7 @@ def reads(*rounds, before="a a", during=""):
         )
 
     writes = (Write("a", 1, True), Write("b", 2, True), Write("x", 3, False))
-    final = tuple(round_of(words, 5 * number) for number, words in enumerate(rounds))
+    final = tuple(round_of(words, 10 + 5 * number) for number, words in enumerate(rounds))
     early = tuple(round_of(word, 4 + number)[0] for number, word in enumerate(during.split()))
     return WriteHistory(writes, round_of(before, -9), final, early, {"a": 1, "b": 2}, subject=WEB)
 

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors import faults
-from kube_actors.chaos.judge import exemptions
+from kube_actors.chaos.judge import exemptions, reads_left_s
 from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import NotReady, Silence, Stop, Unloaded, Withheld
 from kube_actors.chaos.report.summary import exemptions_of
@@ -73,6 +73,30 @@ CASES = [
         (PLAN, record(writes=reads("ab a", "ab a", "ab ab", "ab ab"))),
         (PLAN, record(writes=reads(*["ab a"] * 5))),
         "lost-writes",
+    ),
+    (
+        "lagging-replica",
+        (PLAN, record(writes=reads("ab a", "ab ab", "ab", "ab"))),
+        (PLAN, record(writes=reads("ab a", "ab a", "ab", "ab", "ab"))),
+        "lost-writes",
+    ),
+    (
+        "lagging-replica",
+        (PLAN, record(writes=reads("aab", "ab", "ab", "ab"))),
+        (PLAN, record(writes=reads("ab", "aab", "ab", "ab", "aab"))),
+        "duplicate-writes",
+    ),
+    (
+        "lagging-replica",
+        (evolve(PLAN, limits=Limits(stale_s=20)), record(writes=reads("a", "a", *RIGHT))),
+        (evolve(PLAN, limits=Limits(stale_s=2)), record(writes=reads("a", "a", *RIGHT))),
+        "stale-reads",
+    ),
+    (
+        "reads-failed",
+        (PLAN, record(writes=reads(*RIGHT, during="ab !"))),
+        (PLAN, record(writes=reads(*["!"] * 3, during="ab !"))),
+        "unchecked-writes",
     ),
     (
         "standby-replica",
@@ -184,3 +208,8 @@ def test_each_exemption_is_listed_tested_and_documented():
 )
 def test_only_released_faults_may_miss_real_pods(fault, is_unsupported, failures):
     assert outcome(REAL, record(withheld=withheld(fault, is_unsupported))) == failures
+
+
+def test_a_duplicate_on_every_third_read_ends_no_run_as_a_pass():
+    history = reads("aab", "ab", "ab", "aab", "ab")
+    assert reads_left_s(PLAN.requests, history) > 0

@@ -27,6 +27,7 @@ from kube_actors.chaos.record import TIMED_OUT, Rejection
 from kube_actors.chaos.run.clients.writer import READ_S, WRITE_S
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.cluster import Cluster
+from kube_actors.host import resolver_files
 
 _WRITERS: Final = 5
 _START_S: Final = 60.0
@@ -210,8 +211,7 @@ async def open_file_client(
     Raises:
         ValueError: The cluster's network cannot have such a client.
     """
-    from kube_actors.host import resolver_files
-from kube_actors.node.runtimes.process import covering_prefix
+    from kube_actors.node.runtimes.process import covering_prefix
 
     wiring = cluster.wiring
     if not wiring.name_servers:

@@ -24,7 +24,6 @@ _READING_SHARE: Final = 0.05
 _LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
-_LAST_WRITES_S, _LAST_PAUSE_S = 0.15, 0.01
 _RECENT_WRITES: Final = 3
 _EARLIER_WRITES: Final = 30
 """How many writes of earlier runs are checked again, if each costs a request."""
@@ -133,23 +132,11 @@ class Writer:
         await anyio.sleep(1)
         return None
 
-    async def burst(self) -> None:
+    async def burst(self, count: int = _BURST_WRITES) -> None:
         """Write a few values without a pause, so that their packets stand out from all others."""
-        for _ in range(_BURST_WRITES):
+        for _ in range(count):
             if await self._write():
                 return
-
-    async def write_until(self, times_s: Sequence[float]) -> None:
-        """Write fast just before each of these times, so that a store has something not yet synced.
-
-        The steady load would seldom write within the 100 ms for which some stores delay that.
-        """
-        for at_s in sorted(times_s):
-            await anyio.sleep(max(at_s - _LAST_WRITES_S - self._now_s(), 0))
-            while self._now_s() < at_s:
-                if await self._write():
-                    break
-                await anyio.sleep(_LAST_PAUSE_S)
 
     def restart_clock(self) -> None:
         """Note that the run's clock starts again now."""
@@ -194,13 +181,18 @@ class Writer:
     async def watch(self) -> None:
         """Read from one replica after the other, until ``read_back``."""
         with anyio.CancelScope() as self._watching:
-            pause_s = _POLL_S
+            pause_s, missing = _POLL_S, dict[str, list[str]]()
             while True:
                 await anyio.sleep(pause_s)
                 replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
                 replica = replicas[len(self._during) % len(replicas)]
+                # A read of single values must go on asking for those that it lacked.
+                asked = list(dict.fromkeys((*missing.get(replica, ()), *recent)))
                 async with self._reading:
-                    self._during.append(read := await self._read(replica, recent, anew=False))
+                    self._during.append(read := await self._read(replica, asked, anew=False))
+                if read.counts is not None:
+                    lacked = self._acknowledged_s.keys() - dict(read.counts).keys()
+                    missing[replica] = [v for v in asked if v in lacked][:_RECENT_WRITES]
                 took_s = 0 if read.counts is None else read.ended_s - read.began_s
                 pause_s = min(max(_POLL_S, took_s / _READING_SHARE), READ_S)
 
