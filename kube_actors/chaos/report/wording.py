@@ -373,7 +373,7 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
     if verdict.is_history_undecided:
         yield _UNDECIDED
     yield from (_stall(*stall) for stall in record.stalls[:1])
-    yield from map(_starvation, verdict.starved)
+    yield from map(_starvation, sorted(verdict.starved, key=lambda each: each.waited_s)[-1:])
 
 
 def _note(note: Note) -> str:

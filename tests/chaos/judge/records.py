@@ -39,7 +39,7 @@ def reads(*rounds, before="a a", during=""):
     """Return a history of the acknowledged writes a and b, and of x, which failed.
 
     A round has a word for each replica: the values that it had, or "!" if its read failed. The
-    rounds are 5 s apart, from 10 s on. ``during`` has a word for each read from 4 s on, a second apart.
+    rounds are 5 s apart, from 10 s on. ``during`` has a word for each second from 4 s on.
     """
 
     def round_of(words, time_s):
