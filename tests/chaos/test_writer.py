@@ -220,3 +220,27 @@ def test_a_read_of_single_values_shows_how_long_a_copy_was_frozen(plan):
     found = evolve(plan(Store(read=read), "?$VALUE"), schedule=late)
     result = chaos.run_once(evolve(found, limits=chaos.Limits(stale_s=20)), 0)
     assert result.violation.invariant == "stale-reads"
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("count", [1, 30, 41, 500])
+async def test_reads_of_single_values_go_on_checking_the_oldest_and_the_newest(count):
+    class Client:
+        reads_all = False
+
+        async def write(self, value):
+            written.append(value)
+
+        def replicas(self):
+            return [""]
+
+        async def read(self, replica, values, anew):
+            return b""
+
+    written = []
+    writer = Writer(None, Client(), "", lambda: 0)
+    await writer.burst(count)
+    writer.carry_over()
+    (read,) = (await writer.read_back(0, lambda *_: 0)).rounds[0]
+    assert {*written[:20], *written[-20:]} <= set(read.asked)
+    assert len(read.asked) == len(set(read.asked)) <= 60

@@ -39,6 +39,10 @@ STANDBY_REPLICA: Final = Exemption(
 UNACKNOWLEDGED_WRITE: Final = Exemption(
     "unacknowledged-write", "A write that failed or timed out was applied more than once."
 )
+PASSING_DUPLICATE: Final = Exemption(
+    "passing-duplicate",
+    "A read during the faults had a value more than once, and the final reads have it once.",
+)
 STALE_READ: Final = Exemption(
     "stale-read",
     "A read lacked a value that was known to be there, and `--max-stale` allows that or was not "
@@ -76,6 +80,7 @@ EXEMPTIONS: Final = (
     LAGGING_REPLICA,
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,
+    PASSING_DUPLICATE,
     STALE_READ,
     FAILED_READ,
     VANISHED_READ,

@@ -6,10 +6,13 @@ from functools import cache, partial
 from itertools import pairwise
 from typing import Final
 
+from attrs import evolve
+
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import (
     FAILED_READ,
     LAGGING_REPLICA,
+    PASSING_DUPLICATE,
     STALE_READ,
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,
@@ -93,11 +96,28 @@ def judge_writes(plan: Plan, record: Record) -> tuple[WriteAudit | None, Observa
     check, history = plan.write_check, record.writes
     if check is None or history is None:
         return None, []
-    if reads_left_s(check, history):
-        unfinished = UnfinishedReads(plan.read_timeout_s, _failed_read(history))
-        service = plan.requests.read.target.service_name if plan.requests else history.subject
-        return None, [RunFinding("unchecked-writes", service, record.end_s, unfinished)]
+    if not reads_left_s(check, history):
+        return _judge_answers(check, history, record)
+    failed = _failed_read(history)
+    service = plan.requests.read.target.service_name if plan.requests else history.subject
+    unfinished = UnfinishedReads(plan.read_timeout_s, failed)
+    unchecked = RunFinding("unchecked-writes", service, record.end_s, unfinished)
+    # A replica that cannot be read must not hide what the others have lost.
+    others = tuple(
+        answered
+        for reads in history.rounds
+        if (answered := tuple(r for r in reads if failed and r.replica != failed.replica))
+    )
+    if not reads_left_s(check, rest := evolve(history, rounds=others)):
+        audit, found = _judge_answers(check, rest, record)
+        if wrong := [each for each in found if isinstance(each, RunFinding)]:
+            return audit, [*wrong, unchecked]
+    return None, [unchecked]
 
+
+def _judge_answers(
+    check: WriteCheck, history: WriteHistory, record: Record
+) -> tuple[WriteAudit, Observations]:
     audit = cache(partial(_audit, check, history))
 
     def is_wrong(read: Read) -> bool:
@@ -120,6 +140,8 @@ def judge_writes(plan: Plan, record: Record) -> tuple[WriteAudit | None, Observa
     lagging = {read.replica for reads in history.rounds for read in reads if is_wrong(read)}
     lagging -= {*wrong, *standbys}
     found += (Exempted(LAGGING_REPLICA, replica or service) for replica in sorted(lagging))
+    if any(set(audit(read.counts).duplicated) - {*total.duplicated} for read in history.during):
+        found.append(Exempted(PASSING_DUPLICATE, service))
     own = history.writes[history.earlier :]
     unacknowledged = {write.value for write in own if not write.acknowledged}
     counts = (pair for read in last for pair in read.counts or ())
@@ -177,9 +199,8 @@ def judge_reads(plan: Plan, record: Record) -> tuple[ReadAudit | None, Observati
     answered = [read.counts is not None for read in history.during]
     failed: Observations = [Exempted(FAILED_READ, history.subject)] * (not all(answered))
     audit = audit_reads(reads, history.acknowledged_s, final)
-    # A read of single values asks only for acknowledged ones, whose loss is another finding.
-    is_whole = all(read.asked is None for read in history.rounds[-1])
-    gone = (v for v in audit.vanished if is_whole and v not in history.acknowledged_s)
+    # The loss of an acknowledged value is another finding.
+    gone = (value for value in audit.vanished if value not in history.acknowledged_s)
     audit = audit._replace(vanished=tuple(gone))
     limit_s = plan.limits.stale_s
     if limit_s is not None and (audit.vanished or max(audit.stale_s.values(), default=0) > limit_s):

@@ -182,7 +182,7 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             if failed and failed.rejection:
                 source = f" from {_pod_name(failed.replica)}" if failed.replica else ""
                 text = f"no final read{source} in {waited_s:g} s; reads {_why(failed.rejection)}"
-            return _joined(text, _last_logged(finding.object, record))
+            return _joined(text, _last_logged(finding.object, record, failed and failed.replica))
         case LongOutage(outage_s, limit_s):
             return f"it was down for {seconds(outage_s)}; {limit_s:g} s are allowed"
         case ManyErrors(failed_count, sent, allowed):
@@ -279,11 +279,12 @@ def _wrong_writes(found: WrongWrites) -> str:
     return text
 
 
-def _last_logged(service: str, record: Record) -> str:
+def _last_logged(service: str, record: Record, replica: str | None = None) -> str:
     """Quote the log of a Service's pods, since a response seldom says why a request failed."""
     pods = pods_by_workload(record.objects)
     workloads = record.application.services.get(service, ())
     names = {pod["metadata"]["name"] for name in workloads for pod in pods.get(name, ())}
+    names = {_pod_name(replica)} if replica else names
     for _, name, text in reversed(record.pod_logs):
         if text.strip() and name.partition("/")[0] in names:
             return f"{name} last logged: {printable(text.strip())}"
@@ -360,6 +361,9 @@ def _set_up_warnings(plan: Plan, record: Record) -> Iterator[str]:
     kills = (hit for hit in record.hits if hit.fault.name in ("kill", "crash"))
     has_power_cut = any(record.application.zones.keys() & hit.targets for hit in kills)
     yield from (_note(n) for n in record.notes if has_power_cut or not isinstance(n, SparedVolume))
+    is_one_read = record.writes and not any(read.replica for read in record.writes.before)
+    if plan.client and record.groups and is_one_read:
+        yield "read() may reach only one member: add read_member(address) to check each of them"
     for name, silence in record.silences.items():
         if silence.answering:
             yield f"{name}: {_silence(silence)}"

@@ -93,6 +93,12 @@ CASES = [
         "stale-reads",
     ),
     (
+        "passing-duplicate",
+        (PLAN, record(writes=reads(*RIGHT, during="aab"))),
+        (PLAN, record(writes=reads(*["aab"] * 3, during="aab"))),
+        "duplicate-writes",
+    ),
+    (
         "reads-failed",
         (PLAN, record(writes=reads(*RIGHT, during="ab !"))),
         (PLAN, record(writes=reads(*["!"] * 3, during="ab !"))),
@@ -213,3 +219,8 @@ def test_only_released_faults_may_miss_real_pods(fault, is_unsupported, failures
 def test_a_duplicate_on_every_third_read_ends_no_run_as_a_pass():
     history = reads("aab", "ab", "ab", "aab", "ab")
     assert reads_left_s(PLAN.requests, history) > 0
+
+
+def test_an_unreadable_replica_hides_no_loss_of_another():
+    found = record(writes=reads(*["a !"] * 5))
+    assert outcome(PLAN, found) == ["lost-writes", "unchecked-writes"]

@@ -227,7 +227,7 @@ def together(result: Result, workload: Workload, hit: Hit, count: int) -> Cause 
         text += f" ({why})"
     earlier = tuple(movers(result, (workload.name,), hit) if has_moved else ())
     domains = len(set(zones.values()) if is_zone else zones)
-    more = f"run it in more than {domains} {'zones' if is_zone else 'nodes'}"
+    more = f"run it in more than {domains} {'zone' if is_zone else 'node'}{'s' * (domains != 1)}"
     # A spread constraint ignores a node that is cordoned or down.
     usable = domains - any(found.fault.spec.lasting for found in earlier)
     if workload.replicas > (count - 1) * domains:

@@ -25,8 +25,8 @@ _LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
 _RECENT_WRITES: Final = 3
-_EARLIER_WRITES: Final = 30
-"""How many writes of earlier runs are checked again, if each costs a request."""
+_EARLIER_WRITES: Final = 20
+"""If each costs a request, so many of the oldest, newest and other earlier writes are checked."""
 
 
 class StoreClient(Protocol):
@@ -186,8 +186,10 @@ class Writer:
                 await anyio.sleep(pause_s)
                 replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
                 replica = replicas[len(self._during) % len(replicas)]
-                # A read of single values must go on asking for those that it lacked.
-                asked = list(dict.fromkeys((*missing.get(replica, ()), *recent)))
+                # A read of single values also asks for older ones, and again for those it lacked.
+                older = [write.value for write in self._writes.values() if write.acknowledged]
+                older = older[:1] + older[len(self._during) % max(len(older), 1) :][:1]
+                asked = list(dict.fromkeys((*missing.get(replica, ()), *older, *recent)))
                 async with self._reading:
                     self._during.append(read := await self._read(replica, asked, anew=False))
                 if read.counts is not None:
@@ -205,9 +207,11 @@ class Writer:
         check, deadline_s = self._check, anyio.current_time() + timeout_s
         writes, rounds = tuple(self._writes.values()), list[tuple[Read, ...]]()
         rest = tuple(self._during), dict(self._acknowledged_s), self._earlier, self.subject
+        seen = {value for read in self._during for value, _ in read.counts or ()}
+        asked = [write.value for write in writes if write.acknowledged or write.value in seen]
         while True:
             is_last = anyio.current_time() >= deadline_s
-            rounds.append(await self._read_replicas([w.value for w in writes if w.acknowledged]))
+            rounds.append(await self._read_replicas(asked))
             history = WriteHistory(writes, self._before, tuple(rounds), *rest)
             if not (left_s := reads_left_s(check, history)) or is_last:
                 return history
@@ -218,7 +222,9 @@ class Writer:
     def carry_over(self) -> None:
         """Begin the history of the next run, in which this one's writes are checked again."""
         kept = list(self._writes.items())
-        self._writes = dict(kept if self._client.reads_all else kept[-_EARLIER_WRITES:])
+        if not self._client.reads_all:
+            kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
+        self._writes = dict(kept)
         self._earlier, self._during, self._shared = len(self._writes), [], {}
 
     async def resume(self, wrong: Collection[Write]) -> bool:
@@ -258,6 +264,13 @@ class Writer:
 
     def _share(self, value: T) -> T:
         return cast(T, self._shared.setdefault(value, value))
+
+
+def _sample(items: list[T], count: int) -> list[T]:
+    """Return the first and the last ``count`` items, and up to as many from between them."""
+    between = items[count:-count]
+    step = len(between) // count + 1
+    return [*items[:count], *between[::step], *items[count:][-count:]]
 
 
 async def _retried(step: Callable[[], Awaitable[T]], deadline_s: float) -> T:
