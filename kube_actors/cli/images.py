@@ -22,13 +22,14 @@ def load_images(path: Path, name: str) -> None:
 
     Without PATH, or with -, the archive is read from standard input.
     """
-    from kube_actors.node.images import BadImage, ImageStore, load
+    from kube_actors.node.images import BadImage, Fetch, ImageStore, load
 
     is_piped = str(path) == "-"
     if is_piped and sys.stdin.isatty():
         raise click.UsageError("give a PATH, or an archive on standard input")
     with as_failure(BadImage, prefix=f"{'standard input' if is_piped else path}: "):
         for each in load(ImageStore(), sys.stdin.buffer if is_piped else path, name):
+            Fetch(ImageStore(), each.removeprefix("localhost/")).note_loaded()
             echo(f"loaded {each}")
 
 

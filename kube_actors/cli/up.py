@@ -18,6 +18,7 @@ from kube_actors.cluster import (
 )
 from kube_actors.cluster.kind_replacement import describe_pods, describe_size, describe_switches
 from kube_actors.host import runs_processes
+from kube_actors.node.images import IMAGE_RUNTIMES
 
 
 def run_up(*, backend: str, **options: Any) -> None:
@@ -57,6 +58,9 @@ def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | N
     echo(f"{describe_size(config)} are ready at {cluster.url}")
     if config.pod_network == "auto" or not runs_processes():
         echo(describe_pods(cluster))
+    has_images = any(node.runtime in IMAGE_RUNTIMES for node in config.nodes)
+    if has_images and config.pod_network == "loopback":
+        echo("pods share this machine's ports; most images need --pod-network namespaces")
     if switches := describe_switches(config):
         echo(switches)
     echo(f"the store is {where}")

@@ -3,7 +3,7 @@
 Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or trouble with the machine.
 """
 
-from kube_actors.chaos.judge.exemptions import LEFT_OUT, RESTART
+from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
@@ -26,6 +26,7 @@ from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "FAILED_JOB",
     "LEFT_OUT",
     "RESTART",
     "is_damaged",

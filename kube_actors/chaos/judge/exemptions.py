@@ -28,6 +28,9 @@ BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing re
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."
 )
+FAILED_JOB: Final = Exemption(
+    "failed-job", "A Job that is no hook had failed at the end, or its pods were still failing."
+)
 LAGGING_REPLICA: Final = Exemption(
     "lagging-replica",
     "A read after recovery failed or was wrong, and all later reads were right.",
@@ -77,6 +80,7 @@ EXEMPTIONS: Final = (
     SILENT_ENDPOINT,
     BARE_POD,
     RECOVERED_CRASH,
+    FAILED_JOB,
     LAGGING_REPLICA,
     STANDBY_REPLICA,
     UNACKNOWLEDGED_WRITE,

@@ -1,10 +1,11 @@
 """Judges the faults that missed their targets, and finds the exits that no fault explains."""
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
-from kube_actors.chaos.plan import Plan
+from kube_actors.chaos.plan import Plan, name_of
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
 
@@ -82,3 +83,17 @@ def _ends(hit: Hit, ended: Exit) -> bool:
     has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S
     is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S
     return is_aimed and is_meant and has_existed and is_recent
+
+
+def failed_jobs(record: Record, crashes: Sequence[Exit]) -> list[str]:
+    """Return the Jobs that have not succeeded, and have failed or had a crash."""
+    crashed = {crash.pod for crash in crashes}
+    pods = (pod for pod in record.objects.get("pods", ()) if name_of(pod) in crashed)
+    owners = {ref["uid"] for pod in pods for ref in pod["metadata"].get("ownerReferences", ())}
+    found = []
+    for job in record.objects.get("jobs", ()):
+        conditions = job.get("status", {}).get("conditions") or ()
+        reached = {each["type"] for each in conditions if each["status"] == "True"}
+        if "Complete" not in reached and ("Failed" in reached or job["metadata"]["uid"] in owners):
+            found.append(name_of(job))
+    return found

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
@@ -24,7 +24,7 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.plan import REQUEST_S, Plan
+from kube_actors.chaos.plan import REQUEST_S, Plan, name_of
 from kube_actors.chaos.record import HookFails, NoFirstResponse, Record, Stop
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.runtimes import Property
@@ -138,10 +138,19 @@ def _lacking(record: Record) -> Limited | None:
     """Find a missing feature that this application needs, and so may explain its failed start."""
     pods, events = record.objects.get("pods", ()), record.objects.get("events", ())
     volumes = (each["name"] for pod in pods for each in pod["spec"].get("volumes", ()))
+    privileged = {
+        (name_of(pod), container["name"])
+        for pod in pods
+        for container in containers_of(pod["spec"])
+        if (container.get("securityContext") or {}).get("privileged")
+    }
     is_needed = {
         NAMESPACES.name: any(not name.startswith("kube-api-access") for name in volumes),
         NFTABLES.name: any(event.get("reason") == "PortConflict" for event in events)
         or any(_SHARED_PORT.search(line) for ended in record.exits for line in ended.lines),
+        "root": any(
+            (ended.pod, ended.container) in privileged for ended in record.exits if ended.code
+        ),
         SUBORDINATE_IDS.name: any(ended.code for ended in record.exits),
     }
     for name, reason in record.lacks.items():

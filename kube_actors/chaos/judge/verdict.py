@@ -5,8 +5,13 @@ from contextlib import suppress
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
-from kube_actors.chaos.judge.exemptions import BARE_POD, RECOVERED_CRASH, UNDECIDED_HISTORY
-from kube_actors.chaos.judge.faults import find_crashes, judge_misses
+from kube_actors.chaos.judge.exemptions import (
+    BARE_POD,
+    FAILED_JOB,
+    RECOVERED_CRASH,
+    UNDECIDED_HISTORY,
+)
+from kube_actors.chaos.judge.faults import failed_jobs, find_crashes, judge_misses
 from kube_actors.chaos.judge.findings import (
     FewRequests,
     LongOutage,
@@ -55,7 +60,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     crashes = find_crashes(record)
     if not record.stop:
         seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
-        seen += (Exempted(RECOVERED_CRASH, crash.workload) for crash in crashes)
+        jobs = failed_jobs(record, crashes)
+        seen += (Exempted(FAILED_JOB, job) for job in jobs)
+        seen += (Exempted(RECOVERED_CRASH, c.workload) for c in crashes if c.is_server or not jobs)
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record) | {
         "acknowledged writes": audit,

@@ -6,6 +6,7 @@ from typing import Final, assert_never
 
 from kube_actors.api.storage import SIMULATED_VOLUMES
 from kube_actors.chaos.judge import (
+    FAILED_JOB,
     CutShort,
     FewRequests,
     Limited,
@@ -376,6 +377,10 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
         yield from (f"{each.hit.fault}: {text}" for text in (*warnings, each.refusal) if text)
     if verdict.is_history_undecided:
         yield _UNDECIDED
+    jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
+    yield from (f"{job} has not succeeded; --expect can require that" for job in jobs)
+    events = record.objects.get("events", ()) if record.real_nodes else ()
+    yield from (event["message"] for event in events if event.get("reason") == "NotEnforced")
     yield from (_stall(*stall) for stall in record.stalls[:1])
     yield from map(_starvation, sorted(verdict.starved, key=lambda each: each.waited_s)[-1:])
 

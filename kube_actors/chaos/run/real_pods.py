@@ -13,7 +13,7 @@ from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, name_of
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec
-from kube_actors.host import has_other_ids
+from kube_actors.host import has_other_ids, is_real_root
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
@@ -36,6 +36,8 @@ def lacks_of(cluster: Cluster) -> dict[str, str]:
     if not has_other_ids() and any(node.runtime in IMAGE_RUNTIMES for node in nodes):
         unmapped = "run this below `unshare --map-auto --map-root-user`"
         lacks[SUBORDINATE_IDS.name] = SUBORDINATE_IDS.obstacle() or unmapped
+    if nodes and not is_real_root():
+        lacks["root"] = "a privileged container has no more rights than you"
     return lacks
 
 
@@ -115,7 +117,7 @@ def spared_volumes(
                 if claims.get(key) not in disks:
                     is_default = claims.get(key) == DEFAULT_CLASS
                     yield volume["name"], obstacle if obstacle and is_default else "other class"
-            elif volume.keys() & {"emptyDir", "hostPath"}:
+            elif volume.keys() & {"emptyDir", "hostPath"} and not _is_memory(volume):
                 yield volume["name"], "no claim"
 
     return [
@@ -123,3 +125,7 @@ def spared_volumes(
         for name, workload in app.workloads.items()
         for volume, why in spared(workload.pods[0])
     ]
+
+
+def _is_memory(volume: Object) -> bool:
+    return (volume.get("emptyDir") or {}).get("medium") == "Memory"

@@ -102,6 +102,8 @@ def _load(store: ImageStore, parts: _Parts, name: str, source_id: str) -> list[s
         return names
     is_named = name or all(each.get("RepoTags") for each in listing or ())
     if listing and (is_named or not parts.has("index.json")):
+        if name and len({each["Config"] for each in listing}) > 1:
+            raise BadImage("it has several images, which cannot all get one name")
         loaded = []
         for each in listing:
             loaded += (names := _names([name] if name else each.get("RepoTags") or ()))

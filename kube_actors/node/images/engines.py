@@ -56,7 +56,8 @@ def _matching(
 ) -> list[LocalImage]:
     """Podman also answers with an image of another registry whose name ends alike."""
     names = map(full_name, (*(said.get("RepoTags") or ()), *(said.get("RepoDigests") or ())))
-    if not {full_name(name), local_name(name)}.intersection(names):
+    # The image that Podman picks from a manifest list has no tag of its own.
+    if said.get("RepoTags") and not {full_name(name), local_name(name)}.intersection(names):
         return []
     platform = {"os": said.get("Os") or "linux", "architecture": said.get("Architecture")}
     if platform["architecture"] and rank(platform) is None:

@@ -27,7 +27,8 @@ _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
 _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
 _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
-Owners = dict[Path, tuple[int, int]]
+Owners = dict[Path, tuple[int, int, int]]
+"""The UID, GID and mode of directories."""
 _TOO_MUCH = "the unpacked image exceeds the size or file count limit"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
@@ -219,7 +220,7 @@ def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> Non
 
 def _give(content: Path, member: tarfile.TarInfo, place: Path, owners: Owners) -> None:
     if member.isdir():
-        owners[place] = member.uid, member.gid
+        owners[place] = member.uid, member.gid, member.mode & 0o7777
     elif not member.islnk() and (member.uid or member.gid or _capabilities(content)):
         if not (member.issym() or member.isfifo()):
             place.unlink()
@@ -239,7 +240,7 @@ def _describe(member: tarfile.TarInfo, place: Path, content: Path, *, gives: boo
         with suppress(OSError):
             os.chown(place, member.uid, member.gid, follow_symlinks=False)
     if not member.issym():
-        place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
+        place.chmod(member.mode & 0o7777 | 0o700 * (member.isdir() and not gives))
         os.utime(place, (member.mtime, member.mtime))
         if gives and (value := _capabilities(content)):
             with suppress(OSError):

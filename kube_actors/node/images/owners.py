@@ -23,12 +23,12 @@ _DIRECTORIES = "directories"
 
 
 def owned_root(image: StoredImage) -> tuple[Path, str]:
-    """Return that root, and a ``marshal`` file with its directories' paths, UIDs and GIDs.
+    """Return that root, and a ``marshal`` file with its directories' paths, owners and modes.
 
     It is built at the first call for this mapping of IDs. Raises BadImage.
     """
     maps = b"".join(Path(f"/proc/self/{kind}_map").read_bytes() for kind in ("uid", "gid"))
-    place = image.root.with_name(f"owned-{hashlib.sha256(maps).hexdigest()[:12]}")
+    place = image.root.with_name(f"owners-{hashlib.sha256(maps).hexdigest()[:12]}")
     if not place.exists():
         with refusing(), place.with_suffix(".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -52,6 +52,8 @@ def _build(image: Path, place: Path) -> None:
         (os.fsencode(path.relative_to(root)), *owner)
         for path, owner in owners.items()
         # A later layer may have removed it, or put a link in its way.
-        if any(owner) and path.is_dir() and path.resolve() == real / path.relative_to(root)
+        if owner != (0, 0, 0o755)
+        and path.is_dir()
+        and path.resolve() == real / path.relative_to(root)
     ]
     (place / _DIRECTORIES).write_bytes(marshal.dumps(kept, 2))

@@ -30,14 +30,18 @@ class Fetch:
     def from_engine(self) -> str:
         """Copy the image from Docker or Podman if it has changed. Returns its origin, or "".
 
-        One that was loaded from a file stays, until an engine has a newer one. Raises BadImage.
+        One that was loaded from a file stays, until the engine's has changed. Raises BadImage.
         """
         store, name = self._store, self._name
         if (local := find_local(name, self.problems.append)) is None:
             return ""
         if local.id in store.manifest_digests(name):
             return f"from {local.engine}, unchanged"
-        if self._is_loaded() and store.named_s(name) > local.changed_s:
+        overridden = store.overridden_id(name)
+        is_older = (
+            store.named_s(name) > local.changed_s if overridden is None else overridden == local.id
+        )
+        if self.is_loaded() and is_older:
             return ""
         copy_local(store, name, local, self._copying)
         store.set_private(name, is_private=True)
@@ -48,7 +52,14 @@ class Fetch:
             raise BadImage("the copy was cancelled")
         self._meter(done, total)
 
-    def _is_loaded(self) -> bool:
+    def note_loaded(self) -> None:
+        """After a load, note the engines' image: a later build may well have an earlier date."""
+        local = find_local(self._name, self.problems.append)
+        if not self.problems or local:
+            self._store.set_overridden_id(self._name, local.id if local else "")
+
+    def is_loaded(self) -> bool:
+        """Check whether the stored image was loaded from a file."""
         if (image := self._store.open(self._name)) is None:
             return False
         with closing(image):
@@ -75,7 +86,7 @@ class Fetch:
         """
         if origin := self.from_engine():
             return origin
-        if self._is_loaded():
+        if self.is_loaded():
             return "from `images load`"
         is_stored = bool(self._store.manifest_digests(self._name))
         if is_stored and not is_moving:

@@ -130,6 +130,12 @@ class StoredImage:
         except ValueError:
             raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
 
+    @property
+    def user_name(self) -> str:
+        """Its ``USER`` if that is a name, and else ""."""
+        name = self._user.partition(":")[0]
+        return "" if name.isdecimal() else name
+
     def home(self, uid: int) -> str:
         """Return a user's home directory."""
         users = (each for each in self._table("passwd") if len(each) > 5)
@@ -195,11 +201,29 @@ class ImageStore:
         return sum(each.stat().st_size for each in place.glob("layers/*/*"))
 
     def open(self, name: str) -> StoredImage | None:
-        """Open the image with this name, or with Podman's for it, or return None. Close it."""
-        for each in (name, local_name(name)):
-            with suppress(OSError):
-                return StoredImage(self._link(each).resolve())
+        """Open the image with this name or Podman's for it, whichever is newer. Close it."""
+        with suppress(OSError):
+            return StoredImage(self._newest_link(name).resolve())
         return None
+
+    def _newest_link(self, name: str) -> Path:
+        links = [link for link in map(self._link, (name, local_name(name))) if link.is_symlink()]
+        return max(links, key=lambda link: link.lstat().st_mtime_ns, default=self._link(name))
+
+    def overridden_id(self, name: str) -> str | None:
+        """Return the ID that the local engines had when this name was loaded, if that is known."""
+        with suppress(OSError):
+            return self._overridden(name).read_text("ascii")
+        return None
+
+    def set_overridden_id(self, name: str, engine_id: str) -> None:
+        """Note that ID; "" if they had no such image. Raises BadImage."""
+        with refusing():
+            self._overridden(name).write_text(engine_id, "ascii")
+
+    def _overridden(self, name: str) -> Path:
+        link = self._newest_link(name)
+        return link.resolve() / f"overrides-{hashlib.sha256(link.name.encode()).hexdigest()[:16]}"
 
     def set_private(self, name: str, *, is_private: bool) -> None:
         """Note how an image was last fetched. Raises BadImage."""
@@ -210,9 +234,8 @@ class ImageStore:
 
     def named_s(self, name: str) -> float:
         """Return when an image got this name, or 0."""
-        for each in (name, local_name(name)):
-            with suppress(OSError):
-                return self._link(each).lstat().st_mtime
+        with suppress(OSError):
+            return self._newest_link(name).lstat().st_mtime
         return 0.0
 
     def spool(self) -> IO[bytes]:
@@ -267,7 +290,7 @@ class ImageStore:
     def remove(self, name: str) -> None:
         """Remove an image name (untag). Raises OSError."""
         with self._changing():
-            self._link(name).unlink()
+            self._newest_link(name).unlink()
 
     def collect(self) -> None:
         """Remove the images that are neither named nor in use. Raises OSError."""
@@ -422,5 +445,6 @@ def _inflate(
         with suppress(OSError):  # Not every stream knows its position.
             note(packed.tell())
         if plain.tell() > most:
-            raise BadImage(f"a layer unpacks to more than {most} bytes")
+            limit = "the limit, or a third of the free space of the image store's disk"
+            raise BadImage(f"a layer unpacks to more than {most} bytes, which is {limit}")
     return f"sha256:{digest.hexdigest()}"

@@ -17,6 +17,12 @@ from tests.chaos.judge.records import PLAN, POD, WEB, down, ended, injected, out
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
 STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
+FAILED = {
+    "kind": "Job",
+    "metadata": {"name": "migrate", "namespace": "default", "uid": "1"},
+    "spec": {"template": {"spec": {"containers": []}}},
+    "status": {"conditions": [{"type": "Failed", "status": "True"}]},
+}
 UNANSWERED = json.dumps({"process": 0, "type": "invoke", "f": "read", "value": None})
 
 
@@ -91,6 +97,12 @@ CASES = [
         (evolve(PLAN, limits=Limits(stale_s=20)), record(writes=reads("a", "a", *RIGHT))),
         (evolve(PLAN, limits=Limits(stale_s=2)), record(writes=reads("a", "a", *RIGHT))),
         "stale-reads",
+    ),
+    (
+        "failed-job",
+        (PLAN, record(objects={"jobs": [FAILED]})),
+        (PLAN, record(objects={"jobs": [FAILED]}, stop=STUCK)),
+        "recovery",
     ),
     (
         "passing-duplicate",

@@ -6,8 +6,10 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
+from click.testing import CliRunner
 
 from kube_actors import Cluster
+from kube_actors.cli import main
 from kube_actors.node.images import ARCHITECTURE, BadImage, Catalogue, Fetch, ImagePolicy, load
 from kube_actors.node.images.docker_login import own_logins
 from kube_actors.node.runtimes import ImageSpec, ImageState
@@ -183,3 +185,13 @@ def test_what_one_cluster_took_from_an_engine_reaches_no_public_one(store, home,
     state = pulls.status(pod, ImageSpec("shop:dev")).state
     pod.release()
     assert state is (ImageState.PRESENT if is_local else ImageState.ABSENT)
+
+
+def test_a_build_after_a_load_wins_whatever_its_date(store, home):
+    build(home, "podman", b"1", "localhost/shop:dev")
+    assert fetched(store)[1] == b"1"
+    archive = saved(home / "file", layout("localhost/shop:dev", tar(("a", b"loaded"))))
+    assert CliRunner().invoke(main, ["images", "load", str(archive)]).exit_code == 0
+    assert fetched(store) == ("from `images load`", b"loaded")
+    build(home, "podman", b"2", "localhost/shop:dev", 1970)
+    assert fetched(store) == ("copied from podman", b"2")

@@ -243,11 +243,15 @@ class ProcessPod:
         path = [*script_directories(), os.environ.get("PATH", os.defpath)]
         if missing_names() and not is_oci:
             path.insert(0, _LINKS if self.namespaces else str(self._link_python()))
-        return {
+        own = {
             "PATH": ":".join(path),
             "HOSTNAME": self.config.hostname or self.config.name,
             "KUBE_ACTORS_NODE_DIR": str(self.node_dir),
             "KUBE_ACTORS_POD_DIR": str(self.config.directory),
+        }
+        if is_oci and self.winners:
+            return own  # A bug finder must not supply what the manifests lack.
+        return own | {
             "POD_IP": self.config.ip,
             "POD_NAME": self.config.name,
             "POD_NAMESPACE": self.config.namespace,
@@ -273,6 +277,12 @@ def _security(asked: Security, image: Image, stored: StoredImage | None) -> Secu
         except ValueError as error:
             raise RuntimeRefused("CreateContainerError", f"the image's user: {error}") from None
         effective = evolve(asked, user=uid, group=gid if asked.group is None else asked.group)
+    if stored and stored.user_name and asked.non_root and asked.user is None:
+        raise RuntimeRefused(
+            "CreateContainerConfigError",
+            f"container has runAsNonRoot and image has non-numeric user ({stored.user_name}), "
+            "cannot verify user is non-root",
+        )
     if text := asked.refusal(uid):
         raise RuntimeRefused("CreateContainerConfigError", text)
     return effective

@@ -3,6 +3,7 @@
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from functools import partial
 
 import anyio
@@ -20,6 +21,7 @@ from kube_actors.node.images import (
     pull,
 )
 from kube_actors.node.runtimes.process.pod import ProcessPod
+from kube_actors.node.runtimes.process.sandbox import warn_once
 from kube_actors.node.runtimes.protocol import ImageSpec, ImageState, ImageStatus, SandboxState
 
 _NO_IMAGES = (
@@ -151,8 +153,14 @@ class Pulls:
             self._store.set_private(name, is_private=False)
             return
         fetch = Fetch(self._store, name, given_up)
-        if not fetch.from_engine() and logins is not None:
+        if fetch.from_engine():
+            return
+        if logins is not None and not fetch.is_loaded():
             fetch.from_registry(logins)
+        elif fetch.problems and (stored := self._store.open(name)):
+            with closing(stored):
+                if stored.is_private:
+                    warn_once(f"the image {name} may be outdated: {'; '.join(fetch.problems)}")
 
 
 def _failed(text: str, now: float) -> ImageStatus:

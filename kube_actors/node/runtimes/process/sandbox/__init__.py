@@ -15,7 +15,11 @@ from kube_actors.node.runtimes.process.sandbox.commands import (
     sandbox_obstacle,
     sandbox_prefix,
 )
-from kube_actors.node.runtimes.process.sandbox.isolation import Isolation, namespaces_unavailable
+from kube_actors.node.runtimes.process.sandbox.isolation import (
+    Isolation,
+    namespaces_unavailable,
+    warn_once,
+)
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
@@ -39,4 +43,5 @@ __all__ = [
     "namespaces_unavailable",
     "oci_program",
     "oci_version",
+    "warn_once",
 ]

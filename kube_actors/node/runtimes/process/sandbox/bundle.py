@@ -75,7 +75,8 @@ class BundleSandbox:
         self._command = [program, "--root", "state", _WITHOUT_CGROUPS[Path(program).name]]
         uid, gid, groups = image.user(config.security.user, config.security.group)
         self._rootless = "users" not in pod.launcher.can
-        for kind, number in () if self._rootless else (("uid", uid), ("gid", gid)):
+        needed = [("uid", uid), *(("gid", each) for each in (gid, *config.security.groups))]
+        for kind, number in () if self._rootless else needed:
             if not any(0 <= number - first < count for first, count in mapped_ranges(kind)):
                 text = f"the {kind.upper()} {number} is beyond this user's IDs in /etc/sub{kind}"
                 raise RuntimeRefused("CreateContainerError", text)

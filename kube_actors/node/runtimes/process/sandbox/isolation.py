@@ -45,7 +45,8 @@ def namespaces_unavailable() -> str | None:
 
 
 @cache
-def _warn_once(text: str) -> None:
+def warn_once(text: str) -> None:
+    """Print a warning on stderr, unless this process already has."""
     # Not a Python warning: a filter that turns those into errors would crash the kubelet.
     if sys.stderr is not None:
         sys.stderr.write(f"kube-actors: warning: {text}.\n")
@@ -78,7 +79,7 @@ class Isolation:
                 self.refused = lacking or refused
             self._proven = not self.refused
             if not (refused and self._proven) and _SIGNALS in (text := self.shortcoming()):
-                _warn_once(text)
+                warn_once(text)
 
     def shortcoming(self) -> str:
         """Describe the isolation that was requested but is unavailable, or return ""."""

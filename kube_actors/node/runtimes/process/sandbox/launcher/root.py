@@ -148,9 +148,10 @@ def _mount_image(image: str, root: str, volumes: list[str]) -> None:
 
 def _give_directories(root: str, listing: str) -> None:
     with open(listing, "rb") as file:
-        for path, uid, gid in marshal.load(file):
+        for path, uid, gid, mode in marshal.load(file):
             try:
-                os.chown(os.path.join(os.fsencode(root), path), uid, gid, follow_symlinks=False)
+                os.chown(place := os.path.join(os.fsencode(root), path), uid, gid)
+                os.chmod(place, mode)
             except OSError:
                 continue  # The owner is beyond the subordinate IDs.
 
