@@ -18,6 +18,7 @@ LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
 STUCK = Stop(NotReady(0, 1, None), POD, "recovery", 99, 60)
 FAILED = {
+    "apiVersion": "batch/v1",
     "kind": "Job",
     "metadata": {"name": "migrate", "namespace": "default", "uid": "1"},
     "spec": {"template": {"spec": {"containers": []}}},
