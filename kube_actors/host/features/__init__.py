@@ -4,6 +4,12 @@ Each ``Feature`` is tried once, in a small process of its own, when it is first 
 has a reason and the command that mends it. ``kube-actors doctor`` prints them all.
 """
 
+from kube_actors.host.features.cgroups import (
+    CGROUP_ROOT,
+    CONTROLLERS,
+    find_parents,
+    has_controllers,
+)
 from kube_actors.host.features.feature import Feature, Lack, find_program
 from kube_actors.host.features.namespaces import (
     NAMESPACES,
@@ -23,6 +29,8 @@ from kube_actors.host.features.table import (
 )
 
 __all__ = [
+    "CGROUP_ROOT",
+    "CONTROLLERS",
     "FEATURES",
     "LOOP_DEVICES",
     "NAMESPACES",
@@ -34,7 +42,9 @@ __all__ = [
     "SUBORDINATE_IDS",
     "Feature",
     "Lack",
+    "find_parents",
     "find_program",
+    "has_controllers",
     "missing_packages",
     "oci_program",
     "open_loop_device",

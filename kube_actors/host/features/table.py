@@ -4,6 +4,7 @@ import os
 from typing import Final
 
 from kube_actors.host.children import run_child
+from kube_actors.host.features.cgroups import CGROUPS
 from kube_actors.host.features.feature import (
     Feature,
     Lack,
@@ -91,5 +92,6 @@ FEATURES: Final = (
     PTRACE,
     NFTABLES,
     LOOP_DEVICES,
+    CGROUPS,
     OCI_RUNTIME,
 )

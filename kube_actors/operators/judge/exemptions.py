@@ -24,7 +24,11 @@ LAPSED: Final = Exemption(
     "lapsed-condition",
     "A False condition that the other run lacks was True before, or is the cluster's own.",
 )
-IGNORED: Final = Exemption("ignored", "It matches a pattern of --ignore.")
+IGNORED: Final = Exemption(
+    "ignored",
+    "It matches a pattern of --ignore. With --runtime oci, so do containers' restart counts and "
+    "last states.",
+)
 OPAQUE_FILE: Final = Exemption(
     "opaque-file", "The file is a log, a scratch file, binary or large, so its bytes say little."
 )

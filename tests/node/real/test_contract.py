@@ -12,7 +12,7 @@ import pytest
 
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest
-from kube_actors.node.runtimes.process.cgroups import find_parents
+from kube_actors.host.features import find_parents
 from kube_actors.serialization import remove_tree
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_network import node_address

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from kube_actors.api import Object
-from kube_actors.node.runtimes.process.cgroups import find_parents
+from kube_actors.host.features import find_parents
 from tests.node.real.site import Site, box, parsed
 from tests.node.whole import condition
 

@@ -16,48 +16,12 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from kube_actors.host.features import CGROUP_ROOT, CONTROLLERS
 from kube_actors.node.runtimes.protocol import Mount
 from kube_actors.node.runtimes.security import CPU_PERIOD_US, Limits
 
-_TOP = Path("/sys/fs/cgroup")
-_NEEDED = ("memory", "cpu")
 _SHARED = threading.Lock()
 """Prevents the removal of an empty parent cgroup while a new child is being created."""
-
-
-def find_parents(top: Path = _TOP) -> tuple[Path, ...]:
-    """Return the writable parent directories for memory and CPU cgroups, or () if there are none.
-
-    Also removes cgroups left behind by killed nodes.
-    """
-    try:
-        if (top / "cgroup.controllers").exists():
-            parents = (top,) * _can_delegate(top)
-        else:
-            lines = (
-                line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()
-            )
-            ours = {name: path for _, names, path in lines for name in names.split(",")}
-            parents = tuple(top / name / ours[name].lstrip("/") for name in _NEEDED)
-    except (OSError, KeyError):
-        return ()
-    for left in (each for parent in parents for each in parent.glob("kube-actors.*.*")):
-        if not Path("/proc", left.name.split(".")[1]).exists():
-            with suppress(OSError):
-                for group in (*filter(Path.is_dir, (*left.glob("*/*"), *left.iterdir())), left):
-                    group.rmdir()
-    return parents if all(os.access(each, os.W_OK) for each in parents) else ()
-
-
-def _can_delegate(top: Path) -> bool:
-    """Check whether the v2 root can delegate controllers; in a container it must be empty."""
-    if not _has_needed(top / "cgroup.controllers"):
-        return False
-    return not (top / "cgroup.type").exists() or not (top / "cgroup.procs").read_text()
-
-
-def _has_needed(listed: Path) -> bool:
-    return set(_NEEDED).issubset(listed.read_text().split())
 
 
 class Cgroup:
@@ -97,9 +61,9 @@ class Cgroup:
 
         The result is empty if ``limits`` sets nothing, since the container then gets no cgroup.
         """
-        names = _NEEDED if self._places[1:] else ("",)
+        names = CONTROLLERS if self._places[1:] else ("",)
         found = zip(names, self._places, strict=False) if limits != Limits() else ()
-        return [Mount(f"{_TOP}/{name}", place, True) for name, place in found]
+        return [Mount(f"{CGROUP_ROOT}/{name}", place, True) for name, place in found]
 
     def _limit_pod(self, limits: Limits | None) -> None:
         try:

@@ -18,12 +18,12 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
+from kube_actors.host.features import find_parents
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image, ImagePolicy
 from kube_actors.node.runtimes.capabilities import PodClock
 from kube_actors.node.runtimes.pod_table import BaseRuntime
 from kube_actors.node.runtimes.process.applets import link_applets
-from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.disks import DiskVolumes
