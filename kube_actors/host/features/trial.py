@@ -5,7 +5,6 @@ Entering is not enough: AppArmor lets that succeed, and then denies every capabi
 
 import _socket  # ``socket`` is slow to import.
 import ctypes
-import fcntl
 import os
 import struct
 import sys
@@ -53,6 +52,8 @@ def _mounts() -> None:
 
 
 def _network() -> None:
+    import fcntl
+
     _enter(_NET)
     probe = _socket.socket()
     fcntl.ioctl(probe.fileno(), _SIOCSIFFLAGS, struct.pack("16sh22x", b"lo", 1))

@@ -15,7 +15,7 @@ from kube_actors.api import Object
 from kube_actors.cluster import Cluster
 from kube_actors.host import has_other_ids, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
-from kube_actors.node.runtimes import ImageSpec, ImageState, ProcessRuntime
+from kube_actors.node.runtimes import ImageSpec, ImageState
 from kube_actors.operators.plan import ImageUnusable
 from kube_actors.operators.record import Record
 from kube_actors.operators.run.observer import Observer
@@ -72,6 +72,8 @@ class RealPods:
 
     def script_exec(self, stand_ins: StandIns) -> None:
         """Let the stand-ins' rules answer ``exec`` before a container does."""
+        from kube_actors.node.runtimes import ProcessRuntime  # It needs Linux.
+
         for machine in self._cluster.faults.machines.values():
             runtime: object = machine.runtime
             if isinstance(runtime, ProcessRuntime):
