@@ -17,6 +17,7 @@ ROOT = Path(__file__).parents[2]
 COMMAND = "from kube_actors.cli import main; main()"
 LINUX_ONLY = (
     "host/time_skipping/",
+    "host/features/trial.py",
     "host/redirect.py",
     "network/holder.py",
     "node/runtimes/process/",
