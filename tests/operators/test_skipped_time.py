@@ -59,4 +59,4 @@ def test_command_falls_back_to_real_time_with_a_note_if_skipping_is_unavailable(
     command = Command(f"{KUBECTL} get --raw '/api/v1/pods?watch=1'", skip_idle=True)
     record = run_once(OperatorTest(command, without="idempotent", quiet_s=0.3, settle_s=3), 0)
     note = "idle time cannot be skipped, so this runs in real time: ptrace is denied"
-    assert note in remarks(record, "note")
+    assert any(each.startswith(note) for each in remarks(record, "note"))

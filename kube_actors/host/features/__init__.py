@@ -1,6 +1,6 @@
 """What this machine lets an ordinary process do, found out by trying it.
 
-Each ``Feature`` is tried once, in a small process of its own, when it is first asked about. A lack
+Each ``Feature`` is tried in a small process of its own, until it has worked once. A lack
 has a reason and the command that mends it. ``kube-actors doctor`` prints them all.
 """
 

@@ -5,7 +5,6 @@ import shutil
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -29,13 +28,19 @@ class Feature:
     Attributes:
         name: What it is called.
         cost: What does not work without it.
-        lack: Tries it at the first call, blocking, and returns None if it works.
     """
 
     def __init__(self, name: str, cost: str, attempt: Callable[[], Lack | None]) -> None:
         self.name, self.cost = name, cost
-        elsewhere = Lack("it needs Linux", "use WSL or a virtual machine")
-        self.lack = cache(lambda: attempt() if sys.platform == "linux" else elsewhere)
+        self._attempt, self._works = attempt, False
+
+    def lack(self) -> Lack | None:
+        """Try it, blocking, unless it has worked before. A lack may have been mended meanwhile."""
+        if sys.platform != "linux":
+            return Lack("it needs Linux", "use WSL or a virtual machine")
+        lack = None if self._works else self._attempt()
+        self._works = lack is None
+        return lack
 
     def obstacle(self) -> str:
         """Return the lack as a part of a message, or ""."""

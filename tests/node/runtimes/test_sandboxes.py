@@ -17,7 +17,7 @@ from attrs import evolve
 
 from kube_actors.node.runtimes import MemoryVolume, Mount, RuntimeRefused, SandboxConfig
 from kube_actors.node.runtimes.process.sandbox import launching
-from kube_actors.node.runtimes.process.sandbox.isolation import _warn_once
+from kube_actors.node.runtimes.process.sandbox.isolation import warn_once
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 
@@ -239,7 +239,7 @@ anyio.run(main)
 async def test_where_the_kernel_refuses_it_says_so_and_goes_on_without(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    _warn_once.cache_clear()
+    warn_once.cache_clear()
     script = tmp_path / "refusing.py"
     script.write_text("import os; os.write(0, b'refused: Operation not permitted')")
     monkeypatch.setattr(launching, "_SCRIPT", script.read_text())
