@@ -1,5 +1,6 @@
 """Whether this machine's kernel gives containers namespaces of their own."""
 
+from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 
 import anyio
@@ -19,4 +20,5 @@ def namespaces_refused() -> str:
             launcher.close()
         return refused and f"the kernel gives containers no namespaces: {refused}"
 
-    return anyio.run(ask)
+    with ThreadPoolExecutor(1) as pool:  # An async test may be the first to ask.
+        return pool.submit(anyio.run, ask).result()
