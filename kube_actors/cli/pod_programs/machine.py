@@ -1,4 +1,4 @@
-"""What this machine can do for real pods."""
+"""The features of this machine that real pods need."""
 
 import sys
 from typing import Final

@@ -1,4 +1,4 @@
-"""What this machine lets an ordinary process do, found out by trying it.
+"""The features that this machine offers an ordinary process, found out by trying them.
 
 Each ``Feature`` is tried in a small process of its own, until it has worked once. A lack
 has a reason and the command that mends it. ``kube-actors doctor`` prints them all.

@@ -1,4 +1,4 @@
-"""What changes in a test whose pods run their real images."""
+"""The checks and adjustments of a test whose pods run their real images."""
 
 from collections.abc import Iterable
 from contextlib import closing, suppress

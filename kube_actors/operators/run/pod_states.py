@@ -1,4 +1,4 @@
-"""What the status of a real pod means for a run. Pure."""
+"""Reads transitions and image problems from the status of a real pod. Pure."""
 
 from collections.abc import Iterator
 from typing import Final

@@ -16,7 +16,7 @@ _PASSWORD_REQUIRED_SINCE: Final = {"9.4": 26, "9.5": 21, "9.6": 17, "10": 12, "1
 """The minor release of each series of PostgreSQL that was current in February 2020."""
 _VERSIONED_DATA_SINCE: Final = 18
 _LATEST_POSTGRES: Final = "18"
-"""What a tag without a version means, such as ``latest``, ``alpine`` or ``bookworm``."""
+"""The version of a tag that names none, such as ``latest``, ``alpine`` or ``bookworm``."""
 _OLD_DATA: Final = "/var/lib/postgresql/data"
 
 
