@@ -12,7 +12,7 @@ import pytest
 from kube_actors.faults import Traced
 from kube_actors.node.images import ImagePolicy, ImageStore, load
 from kube_actors.operators import Command, InvalidTest, OperatorTest, Record, run_once
-from kube_actors.operators.judge import outside_calls
+from kube_actors.operators.judge import Mask, outside_calls
 from kube_actors.operators.record import Moment
 from kube_actors.operators.run.pod_states import image_problem, transition
 from kube_actors.operators.run_cache import Cache
@@ -123,6 +123,25 @@ def test_an_image_that_cannot_start_is_no_finding(project: Path) -> None:
     store_image(project, tar(("data", b"")), Cmd=["/server"])
     with pytest.raises(InvalidTest, match="the image site:1 of the pod site cannot be started"):
         run_once(OperatorTest(Command("sleep 1000"), setup=POD, runtime="oci"), 0)
+
+
+@pytest.mark.system("runc", "busybox", "nft")
+@pytest.mark.parametrize("keeps_crashing", [False, True])
+def test_ignored_restarts_hide_no_slow_crash_loop(project: Path, keeps_crashing: bool) -> None:
+    def ending(script: str) -> Record:
+        store_image(project, busybox(), Cmd=["sh", "-c", script])
+        return run_once(test, 0)
+
+    with_volume = POD.replace("}]}", ", volumeMounts: [{name: v, mountPath: /v}]}], VOLUMES}")
+    setup = with_volume.replace("VOLUMES", "volumes: [{name: v, emptyDir: {}}]")
+    options: Any = {"steps": ["wait 40s"], "without": "idempotent", "quiet_s": 2}
+    test = OperatorTest(Command("sleep 1000"), setup=setup, runtime="oci", **options)
+    second_run = ":" if keeps_crashing else "sleep 1000"
+    restarted = ending(f"mkdir /v/ran || {second_run}; sleep 30; exit 1")
+    mask = Mask(ignored=(*test.uncompared, "pods.*.imageID", "pods.*.containerID", "pods.*IP*"))
+    fields = {each.path for each in mask.between(restarted, ending("sleep 1000"), {"pods"})}
+    assert (".status.containerStatuses[0].ready" in fields) == keeps_crashing
+    assert keeps_crashing or not fields
 
 
 @pytest.mark.system("runc", "busybox", "nft", "kubectl")

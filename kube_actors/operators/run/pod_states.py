@@ -1,6 +1,7 @@
 """Reads transitions and image problems from the status of a real pod. Pure."""
 
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Final
 
 from kube_actors.api import Object
@@ -9,6 +10,8 @@ _NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "In
 _NO_START: Final = ("CreateContainerError", "RunContainerError", "StartError")
 _ON_ITS_WAY: Final = ("ContainerCreating", "PodInitializing")
 _RESTARTS_MAX: Final = 2
+_TRANSITION_S: Final = 120.0
+"""A pod that takes longer to start, to stop or to complete is not waited for any more."""
 
 
 def container_statuses(pod: Object) -> Iterator[Object]:
@@ -31,6 +34,22 @@ def transition(pod: Object) -> str:
     if conditions.get("ContainersReady") != "True":
         return "starting"
     return "" if pod["spec"].get("restartPolicy", "Always") == "Always" else "working"
+
+
+def open_questions(pod: Object) -> Iterator[tuple[str, float]]:
+    """Yield what a run should wait for in a pod, each with the longest wait for it.
+
+    Restart counts are not compared, so a restarted container must outlast its previous run: a
+    slow crash loop would otherwise pass for a healthy pod.
+    """
+    if name := transition(pod):
+        yield name, _TRANSITION_S
+    for each in container_statuses(pod):
+        last = each.get("lastState", {}).get("terminated") or {}
+        if "running" in each.get("state", {}) and last.get("startedAt") and last.get("finishedAt"):
+            began, ended = (datetime.fromisoformat(last[at]) for at in ("startedAt", "finishedAt"))
+            wait_s = 2 * ((ended - began).total_seconds() + 1)
+            yield f"restart {each['restartCount']} of {each['name']}", min(wait_s, _TRANSITION_S)
 
 
 def image_problem(pod: Object, one_user: str = "") -> str:

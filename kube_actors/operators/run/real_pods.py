@@ -19,13 +19,16 @@ from kube_actors.node.runtimes import ImageSpec, ImageState
 from kube_actors.operators.plan import ImageUnusable
 from kube_actors.operators.record import Record
 from kube_actors.operators.run.observer import Observer
-from kube_actors.operators.run.pod_states import container_statuses, image_problem, transition
+from kube_actors.operators.run.pod_states import (
+    container_statuses,
+    image_problem,
+    open_questions,
+    transition,
+)
 from kube_actors.operators.runners import RealNetwork
 from kube_actors.operators.stand_ins import StandIns
 from kube_actors.outbound import connect_tcp
 
-_TRANSITION_S: Final = 120.0
-"""A pod that takes longer to start, to stop or to complete is not waited for any more."""
 _LOOK_S: Final = 0.25
 _DOMAIN: Final = "cluster.local"
 _NOT_MAPPED: Final = "run this below `unshare --map-auto --map-root-user`"
@@ -37,8 +40,8 @@ class RealPods:
     def __init__(self, cluster: Cluster, observer: Observer, record: Record) -> None:
         self._cluster, self._observer = cluster, observer
         self._images = record.images = dict[str, str]()
-        self._began_s: dict[tuple[str, str], float] = {}
-        """When each pod's transition was first seen, on a clock that stands during pulls."""
+        self._deadlines_s: dict[tuple[str, str], float] = {}
+        """The end of the wait for each open question, on a clock that stands during pulls."""
         self._is_pulling = False
 
     async def admit(self, tasks: TaskGroup, namespace: str) -> RealNetwork:
@@ -80,12 +83,15 @@ class RealPods:
                 runtime.on_exec = partial(stand_ins.exec, is_real=True)
 
     def are_changing(self) -> bool:
-        """Check whether an image is being pulled, or a pod is starting, stopping or completing."""
+        """Check whether an image is being pulled, or a pod has one of its ``open_questions``."""
         now_s = self._observer.elapsed_s - self._observer.pulled_s
-        current = ((pod["metadata"]["uid"], transition(pod)) for pod in self._pods())
-        self._began_s = {each: self._began_s.get(each, now_s) for each in current if each[1]}
-        latest_s = max(self._began_s.values(), default=-math.inf)
-        return self._is_pulling or now_s < latest_s + _TRANSITION_S
+        current = {
+            (pod["metadata"]["uid"], question): now_s + wait_s
+            for pod in self._pods()
+            for question, wait_s in open_questions(pod)
+        }
+        self._deadlines_s = {key: self._deadlines_s.get(key, new) for key, new in current.items()}
+        return self._is_pulling or now_s < max(self._deadlines_s.values(), default=-math.inf)
 
     async def follow(self) -> None:
         """Keep the clock from jumping during pulls, until cancelled. Raises ImageUnusable."""
