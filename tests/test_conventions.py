@@ -83,7 +83,7 @@ ALLOWED = {
     "kube_actors/simulation/processes/shim/tls.py": {"os.urandom"},
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
     "kube_actors/cluster/assembly.py": {"os.urandom"},
-    "kube_actors/cluster/cluster.py": {"os.urandom"},
+    "kube_actors/cluster/plan.py": {"os.urandom"},
     "kube_actors/client/remote/gateway.py": {"os.urandom"},
     # A real disk's identity must not be derived from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},

@@ -1,8 +1,9 @@
 """Checks the functions that users plug into a cluster, so that a mistake fails where it is made."""
 
 import inspect
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
+T = TypeVar("T")
 USER_ERRORS: Final = (Exception, SystemExit)
 """The exceptions caught from a user's function, whose ``sys.exit`` must not end the cluster."""
 
@@ -37,3 +38,17 @@ def _described(function: Any) -> str:
     if inspect.isfunction(function) or inspect.ismethod(function):
         return f"{function.__name__}({', '.join(inspect.signature(function).parameters)})"
     return repr(function)
+
+
+def plain_result(what: str, result: T) -> T:
+    """Return what a user's plain function has returned, unless that is a promise of a result.
+
+    Coroutines and generators count as true, so a check that returned one would always pass.
+    """
+    if inspect.isawaitable(result) or inspect.isasyncgen(result):
+        if inspect.iscoroutine(result):
+            result.close()
+        raise TypeError(f"{what} cannot be async: write it with `def`, and await nothing in it")
+    if inspect.isgenerator(result):
+        raise TypeError(f"{what} returns a generator, which is always true: wrap it in all()")
+    return result

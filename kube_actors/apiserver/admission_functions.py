@@ -6,6 +6,7 @@ from typing import Any, Literal, get_args
 from kube_actors._base.callbacks import check_function
 from kube_actors._base.frozen import frozen
 from kube_actors.api import BUILTIN, Kind, Object, UnknownKind
+from kube_actors.serialization import checked
 
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 
@@ -66,6 +67,7 @@ def _operations(given: Any) -> frozenset[str]:
     return found
 
 
+@checked
 class AdmissionFunction:
     """The base of ``Mutating`` and ``Validating``: a function and the requests that it is for."""
 

@@ -9,6 +9,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
+from kube_actors._base.callbacks import plain_result
 from kube_actors.api import Object
 from kube_actors.api.cel import DYN, CelError, Environment, Variable
 from kube_actors.api.manifest import MANIFEST_SUFFIXES
@@ -91,7 +92,7 @@ def check_failure(checks: Sequence[Check], found: Objects, *, skip_unknown: bool
     for check in checks:
         name = getattr(check, "__name__", "a check")
         try:
-            if (result := check(objects)) is not None and not result:
+            if (result := plain_result(name, check(objects))) is not None and not result:
                 return f"{name} is false"
         except UnknownName as error:
             if not skip_unknown:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.compat_hooks import old_names
 from kube_actors.client import messages
 from kube_actors.client.apply import MANAGER as APPLY_MANAGER
-from kube_actors.client.apply import objects_of, read_manifest
+from kube_actors.client.apply import apply_all, objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import Predicate, parse_condition, pod_unready_reason
 from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector, Renewal
@@ -56,10 +56,11 @@ from kube_actors.client.streaming import (
     SessionSize,
     send_to_session,
 )
+from kube_actors.client.targets import ObjectTarget, find_target, split_target
 from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
 from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.waiting import wait_for
-from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
+from kube_actors.client.watch import INITIAL_EVENTS_END, Event, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
@@ -87,7 +88,12 @@ __all__ = [
     "NoAddress",
     "NoResponse",
     "NodeUsage",
+    "Event",
+    "ObjectTarget",
     "OpenSession",
+    "apply_all",
+    "find_target",
+    "split_target",
     "PodHandle",
     "Predicate",
     "PodStream",

@@ -29,6 +29,8 @@ from kube_actors.client.errors import NoResponse
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
 
+Manifest = Object | Model | ManifestObject | str | Path
+
 _ESTABLISH_ATTEMPTS, _ESTABLISH_POLL_S = 300, 0.1
 """Long enough for another master to take over the controller that establishes CRDs."""
 MANAGER = "kube-actors"
@@ -89,10 +91,10 @@ def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
 
 async def apply_all(
     client: Verbs,
-    manifest: Object | Model | Sequence[Object | Model] | str | Path,
+    manifest: Manifest | Iterable[Manifest],
     namespace: str | None,
     *,
-    force: bool,
+    force: bool = True,
 ) -> list[Object]:
     """Apply the objects in order, stopping at the first failure without rolling back.
 

@@ -3,23 +3,24 @@
 It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``Verbs`` for errors.
 """
 
-from collections.abc import Sequence
-from pathlib import Path
-from typing import Any, TypeVar, overload
+from collections.abc import Iterable, Sequence
+from typing import Any, Self, TypeVar, overload
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
-from kube_actors.api.resource_classes import Model, from_object
-from kube_actors.client.apply import apply_all
-from kube_actors.client.conditions import Predicate
+from kube_actors.api.resource_classes import from_object
+from kube_actors.client.apply import Manifest, apply_all
 from kube_actors.client.paths import object_path
 from kube_actors.client.pod_handle import PodHandle
 from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import PodStreaming
+from kube_actors.client.targets import split_target
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
-from kube_actors.client.waiting import wait_for
+from kube_actors.client.waiting import Written, wait_for
+from kube_actors.client.warning_log import WarningLog
+from kube_actors.serialization import checked, warn_ignored
 
 T = TypeVar("T")
 Objects = list[Object]
@@ -70,6 +71,7 @@ class Client(Verbs, PodStreaming):
         return self
 
     @accepts_old_keywords
+    @checked
     def with_timeouts(self, *, attempt_s: float, retry_s: float = 0.0) -> "Client":
         """Return a copy of this client with shorter timeouts, for callers that must fail fast.
 
@@ -79,9 +81,18 @@ class Client(Verbs, PodStreaming):
         """
         return self._over(self.transport.with_timeouts(attempt_s=attempt_s, retry_s=retry_s))
 
+    @checked
     def acting_as(self, user: str, groups: Sequence[str]) -> "Client":
         """Return a copy of this client that acts as ``user`` in ``groups``."""
         return self._over(self.transport.acting_as(user, groups))
+
+    def logging_warnings(self) -> Self:
+        """Log the server's warnings from now on, each once, and return this client.
+
+        The clients that a cluster hands to its user do so already.
+        """
+        self.transport.warnings = WarningLog()
+        return self
 
     def _over(self, transport: FailoverTransport) -> "Client":
         return Client(
@@ -92,12 +103,18 @@ class Client(Verbs, PodStreaming):
             namespace=self.namespace,
         )
 
+    @checked
     def pod(self, name: str, namespace: str | None = None) -> PodHandle:
         """Return a handle for a pod's logs, commands and files: ``await pod("web").logs()``.
 
-        The namespace defaults to the client's.
+        The name may be a target, such as ``pod/shop/web``. The namespace defaults to the client's.
         """
-        return PodHandle(self, name, namespace or self.namespace)
+        own = ""
+        if "/" in name:
+            kind, own, name, _ = split_target(name)
+            if kind.lower() not in ("po", "pod", "pods"):
+                raise ValueError(f"name takes NAME, pod/NAME or pod/NAMESPACE/NAME, not a {kind}")
+        return PodHandle(self, name, own or namespace or self.namespace)
 
     @overload
     async def items(
@@ -117,6 +134,7 @@ class Client(Verbs, PodStreaming):
         label_selector: str = "",
         field_selector: str = "",
     ) -> list[T]: ...
+    @checked
     async def items(
         self,
         kind: Kind | str | type,
@@ -131,6 +149,7 @@ class Client(Verbs, PodStreaming):
         )
         return [from_object(kind, obj) for obj in found["items"]]
 
+    @checked
     async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:
         """Bind a pod to a node.
 
@@ -143,6 +162,7 @@ class Client(Verbs, PodStreaming):
         path = object_path(BUILTIN.find("pods"), namespace, pod, "binding")
         return await self._send("POST", path, binding)
 
+    @checked
     async def evict(
         self, namespace: str, pod: str, *, grace_period_s: int | None = None, uid: str | None = None
     ) -> Object:
@@ -167,6 +187,7 @@ class Client(Verbs, PodStreaming):
         path = object_path(BUILTIN.find("pods"), namespace, pod, "eviction")
         return await self._send("POST", path, eviction)
 
+    @checked
     async def scale(
         self, kind: Kind | str, name: str, replicas: int, namespace: str | None = None
     ) -> Object:
@@ -174,9 +195,10 @@ class Client(Verbs, PodStreaming):
         patch = {"spec": {"replicas": replicas}}
         return await self.patch(kind, name, patch, namespace, subresource="scale")
 
+    @checked
     async def apply(
         self,
-        manifest: Object | Model | Sequence[Object | Model] | str | Path,
+        manifest: Manifest | Iterable[Manifest],
         *,
         namespace: str | None = None,
         force: bool = True,
@@ -189,7 +211,7 @@ class Client(Verbs, PodStreaming):
         Args:
             manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
                 path of a file or directory. An object may be a ``custom_resource`` instance.
-            namespace: The namespace to apply into.
+            namespace: For the objects that name none; defaults to the client's.
             force: Take over fields that other managers own. If False, a conflict is a 409.
 
         Returns:
@@ -199,27 +221,34 @@ class Client(Verbs, PodStreaming):
             MalformedManifest: The manifest cannot be parsed.
             TypeError: ``manifest`` has an unsupported type.
         """
-        return await apply_all(self, manifest, namespace, force=force)
+        applied = await apply_all(self, manifest, namespace, force=force)
+        places = {obj["metadata"].get("namespace") for obj in applied} - {None}
+        if namespace and places and namespace not in places:
+            warn_ignored(f"namespace={namespace!r}", "each object names a namespace of its own")
+        return applied
 
+    @checked
     async def wait_for(
         self,
         target: str,
-        condition: str | Predicate | Sequence[str | Predicate] = "",
+        condition: Written | Sequence[Written] = "",
         *,
-        timeout_s: float = 30.0,
+        timeout_s: float | None = 30.0,
         namespace: str | None = None,
     ) -> Object | None:
         """Wait until an object meets a condition, like ``kubectl wait``.
 
         Args:
-            target: The object as kind/name, e.g. ``deployment/web``.
-            condition: A condition type (``Available``), ``Type=Status``, "create", "delete",
-                ``jsonpath={.path}=value`` or a predicate. Several are awaited in order.
-            timeout_s: How long to wait; 0 checks once.
-            namespace: Defaults to the client's.
+            target: One object (``deployment/web``, ``pod/shop/web``), or several, which must all
+                meet it: ``pods``, ``pod/web-*``, ``pod[app=web]``. At least one must exist.
+            condition: A condition type or phase (``Available``, ``Running``), ``Type=Status``,
+                "create", "delete", ``jsonpath={.path}=value``, a CEL expression over ``object``,
+                or a plain function of the object. Several are awaited in order.
+            timeout_s: How long to wait; 0 checks once, and None waits for ever.
+            namespace: For a target that names none; defaults to the client's.
 
         Returns:
-            The object, or None if it is deleted.
+            The object, or one of them; None if it is deleted.
 
         Raises:
             ValueError: The target or a condition is malformed.

@@ -1,12 +1,15 @@
-"""Parse and evaluate wait conditions in the syntax of ``kubectl wait --for``. No I/O."""
+"""Parses and evaluates the conditions of waits and checks. No I/O."""
 
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from typing import Any
 
+from kube_actors._base.callbacks import check_function, plain_result
 from kube_actors._base.frozen import frozen
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.api import JsonPath, JsonPathError, MissingElement, Object, parse_jsonpath
 
 Predicate = Callable[[Object | None], bool]
@@ -19,29 +22,77 @@ _JSONPATH = re.compile(
 )
 _CONDITION_TYPE = re.compile(r"([a-z0-9.-]+/)?[A-Za-z0-9][A-Za-z0-9_.-]*")
 _FORMS = (
-    "say what to wait for: 'Available', 'condition=Ready=False', 'create', 'delete' "
-    "or 'jsonpath={.status.phase}=Running'"
+    "say what to wait for: 'Available', 'Running', 'condition=Ready=False', 'create', 'delete', "
+    "'jsonpath={.status.podIP}' or 'object.spec.replicas > 1'"
 )
+_CEL = re.compile(
+    r"(?!jsonpath=|condition=)(.*(?<![\w./-])object\s*[.\[)](?![a-z.]+/)|(true|false)$)", re.DOTALL
+)
+_ABSENT = "there is no such object"
+_STATES = {"Completed": "Succeeded", "Complete": "Succeeded", "Ready": "Available"}
+"""States that one kind has, and their names in another."""
 
 
 @frozen
 class Condition:
-    """A parsed ``kubectl wait --for`` condition: its text, and a function that evaluates it.
+    """A parsed condition.
 
-    That function, ``holds``, takes the object, or None if it does not exist. It raises ValueError
-    if a JSONPath does not fit the object, so that waiting longer would not help.
+    Attributes:
+        text: The condition as it was written.
+        holds: Takes the object, or None if it does not exist. It raises ValueError if a JSONPath
+            does not fit the object, so that waiting longer would not help.
+        explain: Says why an object fails, if there is more to say than that it does.
+        state: The type of status condition, or the phase, that it names.
+        function: The name of the user's function.
     """
 
     text: str
     holds: Predicate
+    explain: Callable[[Object], str] | None = None
+    state: str = ""
+    function: str = ""
+
+    @property
+    def name(self) -> str:
+        """The condition's text, or the name of its function."""
+        return self.function or self.text
+
+    def reason(self, obj: Object | None) -> str:
+        """Return why an object does not meet the condition; "" if it does."""
+        if obj is None:
+            return "" if self.holds(None) else _ABSENT
+        if self.explain:
+            return self.explain(obj)
+        return "" if self.holds(obj) else f"{self.text} does not hold: {summary(obj)}"
+
+    def hint(self, obj: Object | None) -> str:
+        """Return "; did you mean …?" if the object lacks this state, but has a similar one."""
+        if obj is None or not self.state or _find_condition(obj, self.state):
+            return ""
+        status = obj.get("status") or {}
+        known = [str(each.get("type")) for each in _conditions(obj)] + [str(status.get("phase"))]
+        if obj.get("kind") == "Job":
+            known += ("Complete", "Failed")
+        twins = (*_STATES.items(), *(pair[::-1] for pair in _STATES.items()))
+        same = [other for name, other in twins if name == self.state.title() and other in known]
+        return f"; did you mean {same[0]!r}?" if same else did_you_mean(self.state, known)
+
+
+def _conditions(obj: Object) -> list[dict[str, Any]]:
+    found = (obj.get("status") or {}).get("conditions") or ()
+    return [each for each in found if isinstance(each, dict)]
 
 
 def _find_condition(obj: Object, type_: str) -> dict[str, Any] | None:
-    for each in (obj.get("status") or {}).get("conditions") or ():
-        if isinstance(each, dict) and str(each.get("type", "")).lower() == type_.lower():
-            found: dict[str, Any] = each
-            return found
-    return None
+    wanted = type_.lower()
+    return next((e for e in _conditions(obj) if str(e.get("type", "")).lower() == wanted), None)
+
+
+def _is_in_state(state: str, obj: Object | None) -> bool:
+    """Check for a true condition of this type or, if the object has none, for this phase."""
+    if obj is None or _find_condition(obj, state):
+        return _has_condition(obj, state, "True")
+    return str((obj.get("status") or {}).get("phase", "")).lower() == state.lower()
 
 
 def _has_condition(obj: Object | None, type_: str, status: str) -> bool:
@@ -109,7 +160,7 @@ def _parse_jsonpath_condition(text: str) -> Predicate:
     return partial(_path_holds, text, path, value)
 
 
-def _parse_status_condition(text: str) -> Predicate:
+def _parse_status_condition(text: str) -> Condition:
     type_, equals, status = text.removeprefix("condition=").partition("=")
     if not type_.strip() or (equals and not status.strip()) or "=" in status:
         raise ValueError(_FORMS)
@@ -120,37 +171,81 @@ def _parse_status_condition(text: str) -> Predicate:
         is_keyword = type_.lower() in ("condition", "jsonpath", "create", "delete")
         if is_keyword or not _CONDITION_TYPE.fullmatch(type_) or not (usual or custom):
             raise ValueError(_FORMS)
-    return lambda obj: _has_condition(obj, type_, status or "True")
+    if text == type_:
+        return Condition(text, partial(_is_in_state, type_), state=type_)
+    return Condition(text, lambda obj: _has_condition(obj, type_, status or "True"), state=type_)
 
 
-def parse_condition(condition: str | Predicate | Condition) -> Condition:
-    """Parse what ``kubectl wait --for`` takes, or wrap a predicate of the object.
+def _explained(text: str, explain: Callable[[Object], str], function: str = "") -> Condition:
+    def holds(obj: Object | None) -> bool:
+        return obj is not None and not explain(obj)
+
+    return Condition(text, holds, explain, function=function)
+
+
+def _parse_expression(text: str) -> Condition:
+    from kube_actors.api.cel import DYN, CelError, Environment, Variable
+
+    try:
+        program = Environment({"object": Variable(DYN)}).compile(text)
+    except CelError as error:
+        raise ValueError(f"invalid CEL expression {text!r}: {error}") from None
+
+    def explain(obj: Object) -> str:
+        outcome = program.evaluate({"object": obj})
+        problem = f"fails: {outcome.error}" if outcome.error else "is not true"
+        return "" if outcome.value is True else f"{text} {problem}"
+
+    return _explained(text, explain)
+
+
+def _wrap_function(function: Callable[[Object], object]) -> Condition:
+    check_function("a condition", function, "obj", may_await=False)
+    name = getattr(function, "__name__", "the condition")
+
+    def explain(obj: Object) -> str:
+        try:
+            result = plain_result("a condition", function(obj))
+        except LookupError as error:
+            return f"{name} raises {error!r}"
+        # None is not a pass: ``obj["status"].get("readyReplicas")`` returns it.
+        return "" if result else f"{name} returns {result!r}"
+
+    return _explained("the predicate", explain, name)
+
+
+def parse_condition(condition: str | Callable[[Object], object] | Condition) -> Condition:
+    """Parse what ``kubectl wait --for`` takes, a phase or CEL, or wrap a function of the object.
 
     Args:
         condition: ``create``, ``delete``, ``condition=Ready``, ``condition=Ready=False`` (the
             prefix is optional), ``jsonpath={.status.podIP}``, ``jsonpath={.status.phase}=Running``,
-            or a function that is called with the object whenever it exists.
+            ``Running``, a CEL expression over ``object``, or a function that is called with the
+            object whenever it exists. A field that it misses counts as false.
 
     Raises:
         ValueError: the string does not parse.
-        TypeError: it is neither a string nor callable.
+        TypeError: it is neither a string nor a plain function.
     """
     if isinstance(condition, Condition):
         return condition
     if not isinstance(condition, str):
         if not callable(condition):
             raise TypeError(f"a condition must be a string such as 'Available', not {condition!r}")
-        predicate = condition
-        return Condition("the predicate", lambda obj: obj is not None and predicate(obj))
+        return _wrap_function(condition)
     if condition.lower() == "delete":
         return Condition("delete", lambda obj: obj is None)
     if condition.lower() == "create":
         return Condition("create", lambda obj: obj is not None)
-    is_path = condition.startswith("jsonpath=")
+    if _CEL.match(condition):
+        return _parse_expression(condition)
     try:
-        parse = _parse_jsonpath_condition if is_path else _parse_status_condition
-        return Condition(condition, parse(condition))
+        if condition.startswith("jsonpath="):
+            return Condition(condition, _parse_jsonpath_condition(condition))
+        return _parse_status_condition(condition)
     except ValueError as error:
+        with suppress(ValueError):  # An expression need not mention the object.
+            return _parse_expression(condition)
         raise ValueError(f"invalid condition {condition!r}: {error}") from None
 
 
@@ -196,9 +291,7 @@ def summary(obj: Object | None) -> str:
         return "it does not exist"
     status = obj.get("status") or {}
     parts = [f"phase {status['phase']}"] if "phase" in status else []
-    for each in status.get("conditions") or ():
-        if not isinstance(each, dict):
-            continue
+    for each in _conditions(obj):
         text = f"{each.get('type')}={each.get('status')}"
         told = each.get("message") or each.get("reason")
         # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.

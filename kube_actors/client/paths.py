@@ -10,8 +10,6 @@ def path_of(kind: Kind, namespace: str | None = None, name: str = "", subresourc
     """
     parts = [kind.root_path]
     if namespace and kind.namespaced:
-        if not isinstance(namespace, str):
-            raise TypeError(f"a namespace must be a string, not {namespace!r}")
         parts.append(f"namespaces/{namespace}")
     parts.append(kind.plural)
     if name:
@@ -22,12 +20,10 @@ def path_of(kind: Kind, namespace: str | None = None, name: str = "", subresourc
 
 
 def object_path(kind: Kind, namespace: str | None, name: str, subresource: str = "") -> str:
-    """Return the path of one object; raises TypeError or ValueError for an invalid name.
+    """Return the path of one object; raises ValueError for an invalid name.
 
     An empty name would address the whole collection, and a delete would remove all of it.
     """
-    if not isinstance(name, str):
-        raise TypeError(f"the name of an object of {kind.plural} must be a string, not {name!r}")
     if not name:
         raise ValueError(f"resource name may not be empty: name one of the {kind.plural}")
     if "/" in name:

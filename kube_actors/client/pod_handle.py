@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import wraps
+from inspect import signature
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from kube_actors.client.streaming import PodStreaming
@@ -16,8 +17,9 @@ def _bound(
     def call(self: "PodHandle", /, *args: Any, **options: Any) -> T:
         return method(self._client, self.namespace, self.name, *args, **options)
 
-    # Not ``__wrapped__``: it would show the two bound arguments in the signature.
-    wraps(method)(call).__dict__.pop("__wrapped__")
+    whole = signature(method)
+    this, _, _, *rest = whole.parameters.values()
+    vars(wraps(method)(call))["__signature__"] = whole.replace(parameters=[this, *rest])
     return call
 
 

@@ -29,6 +29,7 @@ from kube_actors.client.backoff import Backoff
 from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
+from kube_actors.client.warning_log import WarningLog
 
 _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
@@ -51,7 +52,7 @@ class FailoverTransport:
 
     ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``retry_s`` is
     how long to retry when no server accepts the request. Requests are counted in ``metrics``, which
-    must have this module's HELP texts (``MEANINGS``).
+    must have this module's HELP texts (``MEANINGS``). The servers' warnings go to ``warnings``.
     """
 
     hurried = OldAttribute()
@@ -77,6 +78,7 @@ class FailoverTransport:
         self.write_s = write_s
         self.retry_s = retry_s
         self._metrics = metrics
+        self.warnings: WarningLog | None = None
         self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
     @property
@@ -107,7 +109,7 @@ class FailoverTransport:
     @accepts_old_keywords
     def with_timeouts(self, *, attempt_s: float, retry_s: float) -> "FailoverTransport":
         """Return a transport to the same servers with other timeouts, to fail fast."""
-        return FailoverTransport(
+        transport = FailoverTransport(
             self.actor,
             self._servers.addresses,
             self.user,
@@ -117,6 +119,8 @@ class FailoverTransport:
             retry_s=retry_s,
             metrics=self._metrics,
         )
+        transport.warnings = self.warnings
+        return transport
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
         """Return a copy for another user; both share what they learn about server health."""
@@ -191,6 +195,8 @@ class FailoverTransport:
                 raise api_error(error) from None
             return error
         self._count(apiserver, request, str(response.status))
+        if response.warnings and self.warnings:
+            self.warnings.add(request, response.warnings)
         if _asks_elsewhere(response):
             self.avoid(apiserver)
         return response

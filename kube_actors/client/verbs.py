@@ -12,6 +12,7 @@ from typing import Any, Literal, TypeVar, overload
 import orjson
 
 from kube_actors._base.compat_hooks import WritableOldAttribute, accepts_old_keywords
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, Propagation, UnknownKind
 from kube_actors.api.manifest import dump_json
@@ -22,6 +23,7 @@ from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
 from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.watch import Watch
+from kube_actors.serialization import checked, warn_ignored
 
 T = TypeVar("T")
 PatchType = Literal["merge", "json", "strategic", "apply"]
@@ -37,9 +39,6 @@ Query = tuple[tuple[str, str], ...]
 
 def query_of(**options: str | int | bool | None) -> Query:
     """Build URL query parameters from keywords, leaving out empty, zero, False and None values."""
-    for name, value in options.items():
-        if value and not isinstance(value, str | int):
-            raise TypeError(f"{name} takes a string as kubectl does, not {value!r}")
     return tuple(
         (name, "true" if value is True else str(value)) for name, value in options.items() if value
     )
@@ -66,6 +65,7 @@ class Verbs:
         """The actor on whose behalf this client sends requests; it also seeds the retry jitter."""
         return self.transport.actor
 
+    @checked
     async def kind(self, kind: Kind | str | type) -> Kind:
         """Resolve a name such as ``deploy`` to its ``Kind``, running API discovery if necessary.
 
@@ -76,13 +76,17 @@ class Verbs:
         try:
             return self._known(kind)
         except UnknownKind:
-            return (await self.discover()).find(str(kind))
+            kinds = await self.discover()
+        try:
+            return kinds.find(str(kind))
+        except UnknownKind as error:
+            names = (name for each in kinds.all() for name in (each.plural, each.singular))
+            error.args = (f"{error}{did_you_mean(str(kind), names)}",)
+            raise
 
     def _known(self, kind: Kind | str | type) -> Kind:
         if isinstance(kind, Kind):
             return kind
-        if not isinstance(kind, str | type):
-            raise TypeError(f"a kind must be a string such as 'pods', or a Kind, not {kind!r}")
         return self.kinds.find(resource_name(kind))
 
     def _place(
@@ -94,6 +98,7 @@ class Verbs:
         own = (obj or {}).get("metadata", {}).get("namespace")
         return namespace or own or self.namespace
 
+    @checked
     async def kind_of(self, obj: Mapping[str, Any]) -> Kind:
         """Return the kind of ``obj``.
 
@@ -102,8 +107,6 @@ class Verbs:
             TypeError: ``obj`` or its metadata is not a mapping.
             ValueError: ``apiVersion`` or ``kind`` is missing.
         """
-        if not isinstance(obj, Mapping):
-            raise TypeError(f"an object must be a dict with apiVersion and kind, not {obj!r}")
         for field in ("apiVersion", "kind"):
             if not isinstance(obj.get(field), str):
                 raise ValueError(f"Object {field!r} is missing")
@@ -119,13 +122,12 @@ class Verbs:
         self.kinds = await discover(self._get_path, self.kinds)
         return self.kinds
 
+    @checked
     async def raw(self, request: ApiRequest) -> ApiResponse:
         """Send an ``ApiRequest`` and return the response, even if it has an error status.
 
         Raises ``ActorError`` if no server responds or the outcome of a write is unknown.
         """
-        if not isinstance(request, ApiRequest):
-            raise TypeError(f"raw takes an ApiRequest('GET', '/api/v1/…'), not {request!r}")
         return await self.transport.request(request)
 
     async def _call(self, request: ApiRequest) -> Any:
@@ -145,7 +147,8 @@ class Verbs:
         try:
             payload = Blob(dump_json(body))
         except TypeError as error:
-            raise TypeError(f"the request body must be JSON-serializable: {error}") from None
+            name = "patch" if method == "PATCH" else "object"
+            raise TypeError(f"the {name} must be JSON-serializable: {error}") from None
         answer: Object = await self._call(ApiRequest(method, path, query, content_type, payload))
         return answer
 
@@ -167,6 +170,7 @@ class Verbs:
     async def get(
         self, kind: type[T], name: str, namespace: str | None = None, *, resource_version: str = ""
     ) -> T: ...
+    @checked
     async def get(
         self,
         kind: Kind | str | type,
@@ -216,6 +220,7 @@ class Verbs:
         field_selector: str = "",
         resource_version: str = "",
     ) -> builtins.list[T]: ...
+    @checked
     async def list(
         self,
         kind: Kind | str | type,
@@ -259,6 +264,7 @@ class Verbs:
         )
         return [from_object(kind, obj) for obj in page["items"]] if isinstance(kind, type) else page
 
+    @checked
     async def list_all(
         self,
         kind: Kind | str | type,
@@ -285,6 +291,7 @@ class Verbs:
 
         return await list_pages(page, page_size)
 
+    @checked
     async def create(
         self,
         obj: Object,
@@ -305,6 +312,7 @@ class Verbs:
         path = path_of(kind, self._place(kind, namespace, obj))
         return await self._send("POST", path, obj, _writing(dry_run, validation))
 
+    @checked
     async def update(
         self,
         obj: Object,
@@ -329,10 +337,12 @@ class Verbs:
         path = object_path(kind, self._place(kind, None, obj), name, subresource)
         return await self._send("PUT", path, obj, _writing(dry_run, validation))
 
+    @checked
     async def update_status(self, obj: Object) -> Object:
         """Update an object through its ``status`` subresource; the spec is left unchanged."""
         return await self.update(obj, subresource="status")
 
+    @checked
     async def patch(
         self,
         kind: Kind | str | type,
@@ -366,16 +376,15 @@ class Verbs:
         Raises:
             ValueError: ``type`` is unknown.
         """
-        if type not in _PATCH_TYPES:
-            raise ValueError(
-                f"the patch type must be one of {', '.join(_PATCH_TYPES)}, not {type!r}"
-            )
+        if type == "apply" and validation == "Ignore":
+            warn_ignored("validation='Ignore'", "server-side apply always rejects unknown fields")
         found = await self.kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(fieldManager=manager, force=force)
         query += _writing(dry_run, "Strict" if type == "apply" else validation)
         return await self._send("PATCH", path, patch, query, _PATCH_TYPES[type])
 
+    @checked
     async def delete(
         self,
         kind: Kind | str | type,
@@ -406,6 +415,7 @@ class Verbs:
         path = object_path(found, self._place(found, namespace), name)
         return await self._send("DELETE", path, options)
 
+    @checked
     async def delete_collection(
         self,
         kind: Kind | str | type,
@@ -426,6 +436,39 @@ class Verbs:
         answer = await self._send("DELETE", path, options, query)
         return with_item_types(answer) if "items" in answer else answer
 
+    @overload
+    def watch(
+        self,
+        kind: Kind | str,
+        namespace: str | None = None,
+        *,
+        resource_version: str = "",
+        label_selector: str = "",
+        field_selector: str = "",
+        bookmarks: bool = False,
+        initial_events: bool = False,
+        timeout_s: int = 0,
+        credit: int = 64,
+        accept: str = "application/json",
+        with_fields: Sequence[str] = (),
+    ) -> Watch[Object]: ...
+    @overload
+    def watch(
+        self,
+        kind: type[T],
+        namespace: str | None = None,
+        *,
+        resource_version: str = "",
+        label_selector: str = "",
+        field_selector: str = "",
+        bookmarks: bool = False,
+        initial_events: bool = False,
+        timeout_s: int = 0,
+        credit: int = 64,
+        accept: str = "application/json",
+        with_fields: Sequence[str] = (),
+    ) -> Watch[T]: ...
+    @checked
     def watch(
         self,
         kind: Kind | str | type,
@@ -440,13 +483,15 @@ class Verbs:
         credit: int = 64,
         accept: str = "application/json",
         with_fields: Sequence[str] = (),
-    ) -> Watch:
+    ) -> Watch[Any]:
         """Return a ``Watch`` on one API server, which lasts until that server ends it.
 
+        Enter it with ``async with``. It begins with an ADDED event for each object that exists.
+
         Args:
-            kind: A ``Kind`` or a known name. Look up custom kinds with the ``kind`` method first.
+            kind: As in ``list``. For a class, ``event.decode()`` returns instances.
             namespace: None means all namespaces.
-            resource_version: Report changes after this version.
+            resource_version: Report only the changes after this version.
             label_selector: As in ``list``.
             field_selector: As in ``list``.
             bookmarks: Request BOOKMARK events.
@@ -458,9 +503,8 @@ class Verbs:
             with_fields: A hint for watches that accept ``STORED``; see ``Informer``.
 
         Raises:
-            UnknownKind: The kind has not been discovered.
+            UnknownKind: On entry, if the server does not serve the kind.
         """
-        found = self._known(kind)
         query = query_of(
             watch="true",
             resourceVersion=resource_version,
@@ -472,8 +516,17 @@ class Verbs:
             timeoutSeconds=timeout_s,
             withFields=",".join(with_fields),
         )
-        request = ApiRequest("GET", path_of(found, namespace), query, accept=accept)
-        return Watch(self.transport, request, credit=credit)
+
+        def request(found: Kind) -> ApiRequest:
+            return ApiRequest("GET", path_of(found, namespace), query, accept=accept)
+
+        async def after_discovery() -> ApiRequest:
+            return request(await self.kind(kind))
+
+        try:
+            return Watch(self.transport, request(self._known(kind)), credit=credit, kind=kind)
+        except UnknownKind:
+            return Watch(self.transport, after_discovery, credit=credit, kind=kind)
 
 
 def _writing(dry_run: bool, validation: FieldValidation) -> Query:

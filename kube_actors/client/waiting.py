@@ -1,25 +1,29 @@
 """Wait for an object to meet a condition, using a watch instead of polling."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 import anyio
-import orjson
 
 from kube_actors.actor import ActorEnded, ActorError
-from kube_actors.api import Kind, Object, StatusError
+from kube_actors.api import Object, StatusError
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.conditions import (
     Condition,
-    Predicate,
     parse_condition,
     pod_selector_of,
     pod_unready_reason,
     summary,
 )
+from kube_actors.client.pager import PAGE_SIZE
+from kube_actors.client.targets import ObjectTarget, find_target
 from kube_actors.client.verbs import Verbs
 from kube_actors.client.watch import INITIAL_EVENTS_END
+from kube_actors.serialization import checked
+
+Written = str | Callable[[Object], object]
+"""A condition as users write it."""
 
 REASONS_S = 2.0
 """Extra time after a timeout to fetch pod failure reasons for the error message."""
@@ -30,15 +34,10 @@ REASONS_MAX = 3
 class _Waiting:
     """The state of one ``wait_for`` call; it keeps the last object seen for the timeout message."""
 
-    def __init__(
-        self, client: Verbs, kind: Kind, name: str, namespace: str | None, unmet: list[Condition]
-    ) -> None:
-        self._client = client
-        self.kind = kind
-        self._name = name
-        self._namespace = namespace
-        self._unmet = unmet
+    def __init__(self, client: Verbs, target: ObjectTarget, unmet: list[Condition]) -> None:
+        self._client, self.target, self._unmet = client, target, unmet
         self.last: Object | None = None
+        """Of several objects, the first that does not meet the condition."""
         self.trouble = ""
 
     async def run(self) -> Object | None:
@@ -56,45 +55,59 @@ class _Waiting:
             await anyio.sleep(backoff.next_s())
 
     async def check_once(self) -> bool:
+        target = self.target
+        if not target.is_one:
+            found = await self._client.list_all(target.kind, target.scope)
+            return self._observe(list(filter(target.matches, found["items"])))
         try:
-            return self._observe(await self._client.get(self.kind, self._name, self._namespace))
+            return self._observe([await self._client.get(target.kind, target.name, target.scope)])
         except StatusError as error:
             if error.code != 404:
                 raise
-            return self._observe(None)
+            return self._observe([])
 
-    def _observe(self, obj: Object | None) -> bool:
-        """Strike off the conditions that hold, in order; return whether none is left."""
+    def _observe(self, objects: Sequence[Object]) -> bool:
+        """Strike off the conditions that all objects meet, in order; True if none is left."""
         # An object that was replaced between two watches has been deleted, unseen.
-        if obj and self.last and _uid(obj) != _uid(self.last) and self._observe(None):
+        is_replaced = objects and self.last and _uid(objects[0]) != _uid(self.last)
+        if is_replaced and self.target.is_one and self._observe([]):
             return True
-        self.trouble, self.last = "", obj
-        while self._unmet and self._unmet[0].holds(obj):
+        self.trouble, self.last = "", next(iter(objects), None)
+        candidates: Sequence[Object | None] = objects or (None,)
+        while self._unmet:
+            for obj in candidates:
+                if not self._unmet[0].holds(obj):
+                    self.last = obj
+                    return False
             del self._unmet[0]
-        return not self._unmet
+        return True
 
     async def _watch_once(self) -> bool:
+        target = self.target
+        name = "metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", target.name)
         watch = self._client.watch(
-            self.kind,
-            self._namespace,
-            field_selector="metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", self._name),
+            target.kind,
+            target.scope,
+            field_selector=name if target.is_one else "",
+            label_selector=target.labels,
             initial_events=True,
         )
-        there: Object | None = None
+        there: dict[tuple[str, str], Object] = {}
         known = False
         async with watch as events:
             async for event in events:
+                obj = event.decode()
+                metadata = obj.get("metadata", {})
+                key = metadata.get("namespace", ""), metadata.get("name", "")
                 if event.type == "BOOKMARK":
-                    body = orjson.loads(event.object)
-                    notes = body.get("metadata", {}).get("annotations") or {}
-                    if INITIAL_EVENTS_END not in notes:
+                    if INITIAL_EVENTS_END not in (metadata.get("annotations") or {}):
                         continue
                     known = True
                 elif event.type == "DELETED":
-                    there = None
-                else:
-                    there = orjson.loads(event.object)
-                if known and self._observe(there):
+                    there.pop(key, None)
+                elif target.matches(obj):
+                    there[key] = obj
+                if known and self._observe(list(there.values())):
                     return True
         return False
 
@@ -107,7 +120,7 @@ def _uid(obj: Object) -> str | None:
 async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
     """Describe the problems of the object's pods that ``told`` does not mention yet."""
     obj = waiting.last
-    pods = [obj] if obj is not None and waiting.kind.plural == "pods" else []
+    pods = [obj] if obj is not None and waiting.target.kind.plural == "pods" else []
     selector = pod_selector_of(obj) if obj is not None else None
     if obj is not None and selector is not None:
         with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
@@ -122,33 +135,33 @@ async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
     return "".join(reasons[:REASONS_MAX])
 
 
+async def _diagnosis(client: Verbs, waiting: _Waiting, unmet: Condition) -> str:
+    """Describe the state that was last seen, and what the caller may have meant instead."""
+    obj, target = waiting.last, waiting.target
+    told = summary(obj)
+    if obj is not None and not target.is_one:
+        told = f"{obj['metadata']['name']}: {told}"
+    if waiting.trouble:
+        return f"{told}; {waiting.trouble}"
+    if obj is None:
+        with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
+            told += target.hint((await client.list(target.kind, limit=PAGE_SIZE))["items"])
+        return told
+    if unmet.explain:
+        told += f"; {unmet.explain(obj)}"
+    return told + await _pods_troubles(client, waiting, told) + unmet.hint(obj)
+
+
+@checked
 async def wait_for(
     client: Verbs,
     target: str,
-    condition: str | Predicate | Condition | Sequence[str | Predicate],
+    condition: Written | Condition | Sequence[Written | Condition],
     *,
-    timeout_s: float = 30.0,
+    timeout_s: float | None = 30.0,
     namespace: str | None = None,
 ) -> Object | None:
-    """Wait until an object such as ``deployment/web`` meets a condition, and return the object.
-
-    The result is None if the object is gone. ``condition`` is a condition's type (``Available``),
-    with a status (``Ready=False``), ``create``, ``delete``, ``jsonpath={.status.phase}=Running``,
-    or a predicate of the object. A list of conditions is awaited in order, ``create`` first, like a
-    repeated ``--for``. With ``timeout_s`` 0 the object is checked once.
-
-    Raises:
-        ValueError: a condition does not parse, or its JSONPath does not fit the object.
-        TimeoutError: with the state of the object.
-        StatusError: the object may not be watched.
-    """
-    if not isinstance(target, str):
-        raise TypeError(f"a target must be a string such as 'deployment/web', not {target!r}")
-    if not isinstance(timeout_s, int | float | None):
-        raise TypeError(f"timeout_s must be a number of seconds, not {timeout_s!r}")
-    kind_text, slash, name = target.rpartition("/")
-    if not slash or not name:
-        raise ValueError(f"a target must be kind/name, not {target!r}")
+    """Wait until a target meets a condition, and return the object; see ``Client.wait_for``."""
     given = (
         [condition]
         if isinstance(condition, str) or not isinstance(condition, Sequence)
@@ -158,20 +171,13 @@ async def wait_for(
     unmet.sort(key=lambda each: each.text != "create")
     waiting: _Waiting | None = None
     with suppress(TimeoutError), anyio.fail_after(timeout_s or None):
-        kind = await client.kind(kind_text)
-        place = (namespace or client.namespace) if kind.namespaced else None
-        waiting = _Waiting(client, kind, name, place, unmet)
+        found = await find_target(client, target, namespace, client.namespace)
+        waiting = _Waiting(client, found, unmet)
         if timeout_s != 0:
             return await waiting.run()
         if await waiting.check_once():
             return waiting.last
-    told = "the API did not answer" if waiting is None else summary(waiting.last)
-    if waiting is not None:
-        told += (
-            f"; {waiting.trouble}"
-            if waiting.trouble
-            else await _pods_troubles(client, waiting, told)
-        )
+    told = await _diagnosis(client, waiting, unmet[0]) if waiting else "the API did not answer"
     raise TimeoutError(
         f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {told}"
     )

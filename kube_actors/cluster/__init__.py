@@ -42,7 +42,7 @@ from kube_actors.cluster.directory import (
 )
 from kube_actors.cluster.entry_point import run
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
-from kube_actors.cluster.host_loop import FORKED, fork_with_loop
+from kube_actors.cluster.host_loop import FORKED, NotRunning, fork_with_loop
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number
 from kube_actors.cluster.kubeconfig_file import (
     check_kubeconfig,
@@ -50,7 +50,7 @@ from kube_actors.cluster.kubeconfig_file import (
     in_kubeconfig,
     write_kubeconfig,
 )
-from kube_actors.cluster.lifecycle import AlreadyRunning, NotRunning
+from kube_actors.cluster.lifecycle import AlreadyRunning
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady

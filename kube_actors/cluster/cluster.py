@@ -5,28 +5,30 @@ Leaving the block, or cancelling it at any moment, ends every actor, process and
 global: several clusters live in one process.
 """
 
-import logging
-import os
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
+from kube_actors._base.blocks import block
 from kube_actors._base.compat_hooks import OldAttribute
 from kube_actors.actor import (
-    Address,
+    Actor,
+    ActorSystem,
     Clock,
     MemoryNetwork,
     Restart,
 )
-from kube_actors.admin_api import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.client import Client, PodHandle, PodStreaming, Predicate, wait_for
-from kube_actors.cluster.addresses import dns_endpoint
-from kube_actors.cluster.assembly import Assembly
-from kube_actors.cluster.checks import Checks
+from kube_actors.client import Client, PodHandle, PodStreaming
+from kube_actors.cluster.addresses import PodNetwork
+from kube_actors.cluster.assembly import run_cluster
+from kube_actors.cluster.checks import Condition, always, eventually
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
     ClusterConfig,
@@ -37,43 +39,50 @@ from kube_actors.cluster.config import (
     PodNetworkName,
     RuntimeName,
     Timings,
-    check_argument,
     node_specs,
     scheduler_with,
     split_images,
 )
 from kube_actors.cluster.config_file import cluster_arguments
-from kube_actors.cluster.dashboard import InspectionHandler
-from kube_actors.cluster.disks import StoreDisks
-from kube_actors.cluster.faults import cached, change_faults, run_verb
-from kube_actors.cluster.keys import (
-    ADMIN_GROUP,
-    ADMIN_USER,
-)
+from kube_actors.cluster.dashboard import DashboardApp
+from kube_actors.cluster.faults import Faults, run_verb
+from kube_actors.cluster.health import Health
+from kube_actors.cluster.keys import ClusterKeys
 from kube_actors.cluster.kubeconfig_file import in_kubeconfig, write_kubeconfig
+from kube_actors.cluster.lifecycle import Lifecycle, OfRun
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.cluster.master import Engine
-from kube_actors.cluster.node import kwok_child
-from kube_actors.cluster.readiness import (
-    master_states,
-    node_state,
-    node_states,
+from kube_actors.cluster.mirror import Mirror
+from kube_actors.cluster.plan import plan_cluster
+from kube_actors.cluster.running import Memory, RunningCluster
+from kube_actors.cluster.simulated import (
+    DEFAULT_LISTEN,
+    DEFAULT_RUNTIME,
+    resolve_defaults,
+    warn_of_node_defaults,
 )
-from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.spawning import ActorFunction, RestartPolicy, SpawnedActor, user_actor
 from kube_actors.controllers import CustomController
 from kube_actors.dns import Resolve
+from kube_actors.invariants import Violation
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
-from kube_actors.store import Disk, MajorityClient, backup, disks_from_snapshot
+from kube_actors.serialization import checked, checked_as
+from kube_actors.store import Disk, Store
 
 if TYPE_CHECKING:
+    from kube_actors.cluster.custom_consensus import StoreMonitor
+    from kube_actors.cluster.programs import Refusal
     from kube_actors.cluster.tracing import MessageStream
     from kube_actors.consensus import Node, Protocol
+    from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import HttpClient, Program
+    from kube_actors.simulation.network import Host
 
 
-class Cluster(Assembly, PodStreaming, Checks):
+@checked_as(InvalidConfig)
+class Cluster(Lifecycle[RunningCluster], PodStreaming):
     """A Kubernetes cluster in the caller's event loop.
 
     Use it with ``async with``, or call ``start`` and ``stop``.
@@ -81,7 +90,7 @@ class Cluster(Assembly, PodStreaming, Checks):
     Args:
         masters: Number of control-plane nodes: 1, 3 or 5.
         nodes: Number of worker nodes, or one ``NodeSpec`` per node.
-        runtime: Container runtime when ``nodes`` is a number: "process" (real processes),
+        runtime: Container runtime if ``nodes`` is a number: "process" (real processes),
             "simulated", or "oci" or "cri" (container images).
         isolation: Process isolation when ``nodes`` is a number; see ``NodeSpec``.
         data_dir: Directory that persists the store. By default it is kept in memory.
@@ -130,6 +139,19 @@ class Cluster(Assembly, PodStreaming, Checks):
         NotReady: On startup, if the cluster is not ready within ``ready_timeout_s``.
     """
 
+    url = OfRun[str]("The API's URL; empty if there is no socket.")
+    client = OfRun[Client]("The administrator's ``Client``.")
+    faults = OfRun[Faults]("The fault injector.")
+    app = OfRun[ApiLoadBalancer]("The API as an ASGI application.")
+    dashboard = OfRun[DashboardApp]("The dashboard as an ASGI application.")
+    actor = OfRun[Actor]("The actor through which your calls go.")
+    system = OfRun[ActorSystem]("The actor system.")
+    store = OfRun[Store]("A client of the store.")
+    health = OfRun[Health]("The last health check of the masters and the store.")
+    keys = OfRun[ClusterKeys]("The certificate authority, and the administrator's credentials.")
+    wiring = OfRun[PodNetwork]("The pod network and cluster DNS.")
+    started_s = OfRun[float]("The event loop's time at the start.")
+
     page = OldAttribute()
     troubles = OldAttribute()
 
@@ -170,9 +192,11 @@ class Cluster(Assembly, PodStreaming, Checks):
         protocol: "type[Node] | Protocol | str | None" = None,
         local_images: bool | ImagePolicy | None = None,
     ) -> None:
+        super().__init__()
+        warn_of_node_defaults(nodes, runtime, isolation)
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
-        commands, self._by_image = split_images(images, specs)
+        commands, programs = split_images(images, specs)
         self.config = ClusterConfig(
             masters=masters,
             nodes=specs,
@@ -198,33 +222,36 @@ class Cluster(Assembly, PodStreaming, Checks):
             allow_host_ports=allow_host_ports,
             local_images=local_images,
         )
-        _check_arguments(ready_timeout_s, snapshot, engine, disk, raft)
-        self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
-        self._network, self._clock, self._ready_timeout_s = network, clock, ready_timeout_s
-        self._choose_parts(stages, protocol, engine, disk, snapshot)
+        self._memory, self._plan = (
+            Memory(),
+            plan_cluster(
+                self.config,
+                programs,
+                network,
+                clock,
+                ready_timeout_s,
+                stages,
+                protocol,
+                engine,
+                disk,
+                snapshot,
+            ),
+        )
 
-    def _choose_parts(
-        self,
-        stages: Any,
-        protocol: object,
-        engine: Engine | None,
-        disk: Callable[[int], Disk] | None,
-        snapshot: bytes | None,
-    ) -> None:
-        config = self.config
-        self._kwok = stages and kwok_child(stages, self._every("apiserver"), config.timings)
-        if protocol is not None:
-            from kube_actors.cluster.custom_consensus import choose_protocol
+    @asynccontextmanager
+    async def _live(self) -> AsyncIterator[None]:
+        with self._loop.hosting(self):
+            async with run_cluster(self._plan, self._memory, self._loop, self._created):
+                yield
 
-            if engine is not None:
-                raise InvalidConfig("a protocol runs under the embedded store: omit it or engine")
-            self.protocol, self._order = choose_protocol(protocol, config)
-        others = (config.data_dir, disk, engine)
-        restored = _restore(snapshot, config.masters, self._seed, others=others)
-        self._keeps_store = engine is None and disk is None
-        self._disks, self._engine = StoreDisks(config.data_dir, disk, restored), engine
+    def _created(self, run: RunningCluster) -> None:
+        self._run = run
+
+    def _stops_gracefully(self) -> bool:
+        return self._plan.is_durable
 
     @classmethod
+    @checked
     def from_file(cls, path: str | Path, **overrides: Any) -> Self:
         """Create a cluster from a YAML or JSON cluster file, as ``up --config`` does.
 
@@ -237,37 +264,77 @@ class Cluster(Assembly, PodStreaming, Checks):
         """
         return cls(**cluster_arguments(Path(path), overrides))
 
+    @checked
     def pod(self, name: str, namespace: str | None = None) -> PodHandle:
         """Return a handle for a pod's logs, commands and files; see ``Client.pod``."""
         return self.client.pod(name, namespace)
 
+    @checked
     async def wait_for(
         self,
         target: str,
-        condition: str | Predicate | Sequence[str | Predicate] = "",
+        condition: Condition | Sequence[Condition] = "",
         *,
-        timeout_s: float = 30.0,
+        timeout_s: float | None = 30.0,
         namespace: str | None = None,
     ) -> dict[str, Any] | None:
-        """Wait until an object meets a condition, like ``kubectl wait``.
+        """Wait until an object meets a condition, and return it; see ``Client.wait_for``."""
+        client = self.client
+        return await client.wait_for(target, condition, timeout_s=timeout_s, namespace=namespace)
+
+    @block
+    @checked
+    def always(
+        self,
+        target: str,
+        condition: Condition,
+        *,
+        namespace: str | None = None,
+        start_timeout_s: float | None = 60.0,
+    ) -> AbstractAsyncContextManager[None]:
+        """Check a condition after every change while an ``async with`` block lasts.
+
+        The block begins once the condition holds, and is cancelled at the first violation.
 
         Args:
-            target: The object as kind/name, e.g. ``deployment/web``.
-            condition: A condition type (``Available``), ``Type=Status``, "create", "delete",
-                ``jsonpath={.path}=value`` or a predicate. Several are awaited in order.
-            timeout_s: How long to wait; 0 checks once.
-            namespace: Defaults to the client's.
-
-        Returns:
-            The object when it met the condition, or None if it is deleted.
+            target: As in ``wait_for``.
+            condition: As in ``wait_for``, but only one. A function that raises AssertionError
+                counts as false.
+            namespace: The target's namespace, if it names none; "default" by default.
+            start_timeout_s: The longest wait for the condition to hold at first.
 
         Raises:
-            TimeoutError: Time ran out; the message describes the last observed state.
+            InvariantViolation: With the time, the object and the active faults.
+            ValueError: The target or the condition is invalid.
         """
-        return await wait_for(
-            self.client, target, condition, timeout_s=timeout_s, namespace=namespace
-        )
+        run = partial(self._current_run, "always")
+        return always(run, target, condition, namespace, start_timeout_s)
 
+    @checked
+    async def eventually(
+        self,
+        target: str,
+        condition: Condition,
+        *,
+        namespace: str | None = None,
+        timeout_s: float | None = 60.0,
+    ) -> None:
+        """Wait until a condition holds, however briefly. The arguments are those of ``always``.
+
+        Raises:
+            InvariantViolation: It did not hold within ``timeout_s`` seconds.
+            ValueError: The target or the condition is invalid.
+        """
+        await eventually(self._current_run("eventually"), target, condition, namespace, timeout_s)
+
+    def mirror(self) -> Mirror:
+        """Create a ``Mirror``: an in-memory copy of all API objects, like an informer cache.
+
+        The copy is kept up to date only inside ``async with mirror.following()``.
+        """
+        return self._current_run("mirror").mirror()
+
+    @checked
     def spawn(
         self, name: str, function: ActorFunction, *, restart: RestartPolicy = Restart.TRANSIENT
     ) -> SpawnedActor:
@@ -288,10 +355,11 @@ class Cluster(Assembly, PodStreaming, Checks):
         Raises:
             ValueError: The name is invalid, reserved or in use.
         """
-        actor = self.actor
-        self._spawned.start(user_actor(name, function, self._every("apiserver"), restart))
-        return SpawnedActor(name, self._root, actor)
+        run = self._current_run("spawn")
+        run.spawned.start(user_actor(name, function, self.config.addresses("apiserver"), restart))
+        return SpawnedActor(name, run.resources.root, run.actor)
 
+    @checked
     def messages(
         self,
         *,
@@ -314,8 +382,9 @@ class Cluster(Assembly, PodStreaming, Checks):
         """
         from kube_actors.cluster.tracing import MessageStream
 
+        system = self._current_run("messages").system
         return MessageStream(
-            self.system, actor=actor, source=source, target=target, type=type, buffer=buffer
+            system, actor=actor, source=source, target=target, type=type, buffer=buffer
         )
 
     @property
@@ -324,12 +393,12 @@ class Cluster(Assembly, PodStreaming, Checks):
 
         For example: ``await cluster.http.get("http://web")``.
         """
-        if not self._by_image:
+        if not self._plan.programs:
             raise InvalidConfig(
                 "cluster.http reaches only coroutine pods, and this cluster has none: pass "
                 "images={NAME: program}"
             )
-        return self._programs_wiring().http
+        return self._last_run("http").program_wiring().http
 
     @property
     def _api(self) -> Client:
@@ -348,6 +417,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         """Messages about the store members that cannot use their disks, with the reasons."""
         return self.faults.troubles
 
+    @checked
     def write_kubeconfig(self, path: str | Path) -> Path:
         """Add the cluster to a kubeconfig file as its current context, and return the path.
 
@@ -358,8 +428,8 @@ class Cluster(Assembly, PodStreaming, Checks):
             OSError: The file cannot be written, or is not a kubeconfig.
         """
         if self.config.data_dir is None:
-            config = self.kubeconfig
-            return self._kubeconfigs.enter_context(in_kubeconfig(Path(path), config))
+            exits = self._last_run("kubeconfig").resources.exits
+            return exits.enter_context(in_kubeconfig(Path(path), self.kubeconfig))
         return write_kubeconfig(Path(path), self.kubeconfig)
 
     async def snapshot(self) -> bytes:
@@ -372,12 +442,9 @@ class Cluster(Assembly, PodStreaming, Checks):
             ActorError: No store member responds.
             CorruptLog: A member's data is damaged.
         """
-        async with MajorityClient(self.actor, self._every("store")).snapshot() as parts:
-            data = b"".join([bytes(part.data) async for part in parts])
-        if backup.may_be_behind(data):
-            logging.getLogger(__name__).warning("the snapshot may be behind: no majority answers")
-        return data
+        return await self._last_run("snapshot").snapshot()
 
+    @checked
     async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:
         """Look up a name in cluster DNS. This also works in a fully simulated cluster.
 
@@ -391,41 +458,18 @@ class Cluster(Assembly, PodStreaming, Checks):
         Raises:
             ActorError: The ``dns`` actor is not running.
         """
-        return await self.wiring.resolve(self.actor, Resolve(name, kind))
+        run = self._current_run("resolve")
+        return await run.wiring.resolve(run.actor, Resolve(name, kind))
 
     async def status(self) -> dict[str, Any]:
         """Describe masters, store and nodes as plain JSON data; works without a quorum."""
-        await self.health.refresh()
-        masters = master_states(self.faults, self.health.serving)
-        # The best master's own list: one that is cut off would report the past.
-        best = [Address(f"apiserver/{number}") for number in self.app.masters()[:1]]
-        apiservers = best or self._every("apiserver")
-        client = Client(self.actor, apiservers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
-        nodes = await node_states(client, self.faults, self.faults.is_up)
-        return ClusterStatus(
-            self.health.describe(),
-            masters,
-            nodes,
-            dns_endpoint(self.wiring.dns),
-            self.faults.partitions,
-            self.faults.describe(),
-        ).plain()
+        return await self._last_run("status").status()
 
     def _repr_html_(self) -> str | None:
-        """Describe a running cluster in a notebook, from the last health check."""
-        if self._block is None and self._aside is None:
-            return None
-        from kube_actors.cluster.notebook import status_html
+        """Describe a running cluster in a notebook."""
+        return self._run.html() if self._run and self._is_running else None
 
-        nodes = {
-            entry.name: node_state(entry.decode(), self.faults.is_up)
-            for entry in cached(self.faults.machines, "nodes")
-        }
-        masters = master_states(self.faults, self.health.serving)
-        faults = {str(handle.id): str(handle) for handle in self.faults.active}
-        status = ClusterStatus(self.health.describe(), masters, nodes, faults=faults)
-        return status_html(self.url, status)
-
+    @checked
     async def rebuild_store(self, master: int) -> int:
         """Discard a master's store data and replicate it again from the other members.
 
@@ -442,34 +486,9 @@ class Cluster(Assembly, PodStreaming, Checks):
             ValueError: There is no such master, the store runs on a ``protocol``, or the
                 others cannot do without this member.
         """
-        if self.protocol is not None:
-            raise ValueError(
-                f"a store on {self.protocol.name} cannot replace a member; to restart one with an "
-                "empty disk, inject the fault disk-loss"
-            )
-        if master not in range(1, self.config.masters + 1):
-            raise ValueError(f"there is no master {master!r}: use 1 to {self.config.masters}")
-        is_damaged = bool(self.faults.machines[f"master/{master}"].trouble)
-        return await self._administration.rebuild(master, is_damaged=is_damaged)
+        return await self._current_run("rebuild_store").rebuild_store(master)
 
-    async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Handle a debug API request: ``status``, fault injection or store administration."""
-        if what.startswith("store/"):
-            if self._engine is not None:
-                raise ValueError("the store is an external engine: use its own tools (etcdctl)")
-            return await self._administration.answer(what.removeprefix("store/"), asked)
-        if what == "status":
-            REQUESTS.read(Nothing, asked)
-            return await self.status()
-        if what in InspectionHandler.QUESTIONS:
-            return await self._lookout.answer(what, asked)
-        if what == "chaos/faults":
-            return change_faults(self.faults, REQUESTS.read(FaultChange, asked))
-        if what == "chaos":
-            said = REQUESTS.read(ChaosVerb, asked)
-            return self.chaos(said.verb, said.targets)
-        raise ValueError(f"unknown path {what!r}: use status or chaos")
-
+    @checked
     def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:
         """Inject or heal a fault.
 
@@ -487,33 +506,54 @@ class Cluster(Assembly, PodStreaming, Checks):
         """
         return run_verb(self.faults, verb, targets)
 
+    @property
+    def protocol(self) -> "Protocol | None":
+        """The protocol that the store runs on; None for the default store."""
+        return self._plan.protocol
 
-def _restore(
-    snapshot: bytes | None, masters: int, seed: int, *, others: Sequence[object]
-) -> dict[int, Disk]:
-    """Return the store members' disks, restored from a snapshot if there is one.
+    @property
+    def monitor(self) -> "StoreMonitor | None":
+        """The checker of a store that runs on a ``protocol``."""
+        return self._run.monitor if self._run else None
 
-    ``others`` are the arguments that would keep the store elsewhere than in memory.
-    """
-    if snapshot is None:
-        return {}
-    if any(each is not None for each in others):
-        raise InvalidConfig(
-            "snapshot cannot be combined with data_dir, disk or engine: a snapshot is restored "
-            "into memory"
-        )
-    # Two clusters from one snapshot are two groups; one seed makes the same twice.
-    return {**disks_from_snapshot(snapshot, masters, token=str(seed))}
+    @property
+    def store_violations(self) -> list[Violation]:
+        """The harm that a broken ``protocol`` has done so far, such as lost objects.
 
+        Raises:
+            InvalidConfig: The cluster has no protocol, so nothing checks its store.
+        """
+        if self.protocol is None:
+            raise InvalidConfig('only a store on a protocol is checked: pass protocol="raft"')
+        return list(self.monitor.violations) if self.monitor else []
 
-def _check_arguments(
-    timeout_s: object, snapshot: object, engine: object, disk: object, raft: object
-) -> None:
-    """Raise InvalidConfig for a wrong argument of ``Cluster`` that its config does not hold."""
-    if raft is not None and engine is not None:
-        raise InvalidConfig("raft configures the embedded store: omit it or engine")
-    is_number, is_bytes = isinstance(timeout_s, int | float), isinstance(snapshot, bytes | None)
-    check_argument(is_number, "ready_timeout_s", "a number of seconds", timeout_s)
-    check_argument(is_bytes, "snapshot", "the bytes returned by snapshot()", snapshot)
-    check_argument(engine is None or callable(engine), "engine", "a function of an actor", engine)
-    check_argument(disk is None or callable(disk), "disk", "a function of a member's number", disk)
+    @property
+    def properties(self) -> "Properties":
+        """The assertions and the history that the pods of a ``PythonImage`` have reported.
+
+        For example: ``cluster.properties.check()``. They can be read after the cluster's end too.
+        """
+        return self._memory.properties
+
+    @checked
+    def outside_host(self, address: str) -> "Host":
+        """Return a simulated host beside the cluster, which faults know by ``address``.
+
+        Unlike the host of ``cluster.http``, it is cut off from whatever a partition isolates.
+        """
+        return self._current_run("outside_host").program_wiring().outside_host(address)
+
+    @checked
+    def client_host(self, address: str, namespace: str) -> "Host":
+        """Return a simulated host that reaches pods and Services, with a namespace's DNS names."""
+        return self._current_run("client_host").program_wiring().add_client(address, namespace)
+
+    def scripted_refusals(self) -> "list[Refusal]":
+        """Return the ports of scripted containers to which a program has tried to connect."""
+        programs = self._last_run("network").programs
+        return list(programs.refusals.found.values()) if programs else []
+
+    def simulated_packets(self) -> Counter[tuple[str, str]]:
+        """Return the packets that programs have sent so far, by source and destination address."""
+        programs = self._last_run("network").programs
+        return programs.packets.copy() if programs else Counter()

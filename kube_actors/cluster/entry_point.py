@@ -4,7 +4,7 @@ import warnings
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext, suppress
 from functools import partial
-from inspect import iscoroutine
+from inspect import isawaitable, iscoroutinefunction
 from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple
 
 import anyio
@@ -12,6 +12,7 @@ import sniffio
 
 from kube_actors.cluster.simulated import EPOCH_S, simulating
 from kube_actors.host import skipped_time
+from kube_actors.serialization import checked
 
 if TYPE_CHECKING:
     from kube_actors.simulation.in_process import Trace
@@ -24,6 +25,7 @@ _TURNS_MAX: Final = 1_000_000
 _COLLECT_TURNS: Final = 10_000
 
 
+@checked
 def run(
     main: Callable[[*Args], Awaitable[T]],
     *args: *Args,
@@ -60,14 +62,11 @@ def run(
         ValueError: The backend is unknown, there is a seed or a check without virtual time, or
             ``skip_idle`` with it.
     """
-    if not callable(main):
-        if iscoroutine(main):  # type: ignore[unreachable]
-            main.close()
-        raise TypeError(f"expected an async function, as in run(main), not {main!r}")
     if backend not in ("asyncio", "trio"):
         raise ValueError(f"unknown backend {backend!r}: use asyncio or trio")
     if seed is not None and type(seed) is not int:
         raise TypeError(f"seed must be an integer, not {seed!r}")
+    main = _awaitable(main)
     with suppress(sniffio.AsyncLibraryNotFoundError):
         raise RuntimeError(
             f"{sniffio.current_async_library()} is already running in this thread; in a notebook, "
@@ -91,6 +90,19 @@ def run(
         )
     run_once = partial(_simulate, lambda: main(*args), seed or 0, backend)
     return _run_twice(run_once, seed or 0) if check else run_once(None)
+
+
+def _awaitable(main: Callable[[*Args], Awaitable[T]]) -> Callable[[*Args], Awaitable[T]]:
+    """Explain a plain ``main``. Only a call can tell: a lambda may return a coroutine."""
+    if iscoroutinefunction(main):
+        return main
+
+    async def call(*args: *Args) -> T:
+        if not isawaitable(running := main(*args)):
+            raise TypeError(f"main is not async: define {main!r} with `async def`")
+        return await running
+
+    return call
 
 
 def _simulate(

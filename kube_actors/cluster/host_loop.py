@@ -41,6 +41,10 @@ _PAUSE_MAX_S = 2.0
 _TRIO_HOOKS = ("before_task_step", "before_io_wait")
 
 
+class NotRunning(RuntimeError):
+    """The operation needs a running cluster; the message says how to start it."""
+
+
 def _current_loop() -> Any:
     """Return the running asyncio loop, or trio's token."""
     if sniffio.thread_local.name == "trio":

@@ -7,40 +7,63 @@ interrupt that task when the cluster fails.
 """
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
-from inspect import get_annotations
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeVar, overload
 
 import anyio
 
 from kube_actors._base.exit_hook import BEFORE_FAILED_EXIT
 from kube_actors.actor.loop import running_library, unwrap_single
-from kube_actors.cluster.host_loop import HostLoop
+from kube_actors.cluster.host_loop import HostLoop, NotRunning
 
-
-class NotRunning(RuntimeError):
-    """The operation needs a running cluster; the message says how to start it."""
+Run = TypeVar("Run")
+T = TypeVar("T")
 
 
 class AlreadyRunning(RuntimeError):
     """The cluster is already running; it can be started again only after it has stopped."""
 
 
-class Lifecycle:
-    """Base class that lets a cluster run with ``async with``, or with ``start`` and ``stop``.
+class Lifecycle(ABC, Generic[Run]):
+    """Lets a cluster or a store run with ``async with``, or with ``start`` and ``stop``.
 
-    A subclass implements ``_live``, a context manager that sets everything up and tears it down.
-    Its annotated attributes exist only after startup; reading one earlier raises NotRunning.
+    A subclass implements ``_live``, which sets everything up and tears it down. It keeps what it
+    has set up in ``_run``, and shows parts of that as ``OfRun`` attributes.
     """
 
-    _block: AbstractAsyncContextManager[Any] | None = None
-    _aside: "_BackgroundContext | None" = None
-    _loop: HostLoop
+    def __init__(self) -> None:
+        self._block: AbstractAsyncContextManager[Any] | None = None
+        self._aside: _BackgroundContext | None = None
+        self._loop = HostLoop()  # Replaced by each start.
+        self._entered_by = 0
+        self._run: Run | None = None
 
-    def _live(self) -> AbstractAsyncContextManager[Any]:
-        raise NotImplementedError
+    @abstractmethod
+    def _live(self) -> AbstractAsyncContextManager[Any]: ...
+
+    @property
+    def _is_running(self) -> bool:
+        return self._block is not None or self._aside is not None
+
+    def _last_run(self, wanted: str) -> Run:
+        """Return the current run, or else the last one. Raises NotRunning before the first."""
+        if self._run is None:
+            raise NotRunning(
+                f"the cluster has no {wanted} before it runs: enter its `with` block, or start() it"
+            )
+        return self._run
+
+    def _current_run(self, wanted: str) -> Run:
+        """Return the current run. Raises NotRunning if there is none."""
+        if self._run is None or not self._is_running:
+            raise NotRunning(
+                f"{wanted}() needs a running cluster: call it inside the cluster's `with` block, "
+                "or between start() and stop()"
+            )
+        return self._run
 
     def _stops_gracefully(self) -> bool:
         """Check whether the teardown should run uncancelled even if the block raises."""
@@ -125,21 +148,36 @@ class Lifecycle:
             self._aside = None
 
     def _check_idle(self) -> None:
-        if self._block is not None or self._aside is not None:
+        if self._is_running:
             raise AlreadyRunning(
                 "this cluster is already running: use it, or create another Cluster"
             )
 
     if not TYPE_CHECKING:
 
-        def __getattr__(self, name: str) -> Any:
-            """Raise NotRunning for an attribute that exists only after the cluster has started."""
-            if any(name in get_annotations(each) for each in type(self).__mro__):
-                raise NotRunning(
-                    f"the cluster has no {name} before it runs: "
-                    "enter its `with` block, or start() it"
-                )
-            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+        def __enter__(self) -> NoReturn:
+            name = type(self).__name__
+            blocking = ", or use BlockingCluster in synchronous code" * (name == "Cluster")
+            raise TypeError(f"write `async with {name}(…)`{blocking}")
+
+        __exit__ = None
+
+
+class OfRun(Generic[T]):
+    """An attribute of a ``Lifecycle`` that reads the same attribute of its current or last run."""
+
+    def __init__(self, doc: str) -> None:
+        self.__doc__, self._name = doc, ""
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    @overload
+    def __get__(self, instance: None, owner: type) -> Self: ...
+    @overload
+    def __get__(self, instance: Lifecycle[Any], owner: type) -> T: ...
+    def __get__(self, instance: Lifecycle[Any] | None, owner: type) -> Any:
+        return self if instance is None else getattr(instance._last_run(self._name), self._name)
 
 
 class _BackgroundContext:

@@ -15,7 +15,8 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
-from kube_actors.cluster.config import InvalidConfig, NodeSpec, RuntimeName
+from kube_actors.cluster.config import InvalidConfig, Isolation, NodeSpec, RuntimeName
+from kube_actors.serialization import warn_ignored
 
 if TYPE_CHECKING:
     from kube_actors.apiserver.http import AsgiApp
@@ -97,6 +98,20 @@ def serving_embedder(app: "AsgiApp", host: "Callable[[], Host]", tasks: TaskGrou
 def default_runtime() -> RuntimeName:
     """Return the default container runtime: "simulated" on virtual time, otherwise "process"."""
     return "process" if _RUN.get() is None else "simulated"
+
+
+def warn_of_node_defaults(nodes: object, runtime: RuntimeName, isolation: Isolation) -> None:
+    """Warn if ``runtime`` or ``isolation`` was given beside node specifications that differ."""
+    if not isinstance(nodes, list | tuple):
+        return
+    given = {"runtime": runtime} if runtime is not DEFAULT_RUNTIME else {}
+    for name, value in (given | ({"isolation": isolation} if isolation != "auto" else {})).items():
+        for own in {getattr(spec, name, value) for spec in nodes} - {value}:
+            warn_ignored(
+                f"{name}={value!r}",
+                f"it applies only if nodes is a number, and a NodeSpec has {own!r}: write "
+                f"NodeSpec({name}={value!r})",
+            )
 
 
 def resolve_defaults(

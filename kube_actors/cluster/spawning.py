@@ -86,7 +86,7 @@ def user_actor(
     check_function(f"the actor {name}", function, "actor", "client")
 
     async def run(actor: Actor) -> None:
-        client = Client(actor, apiservers, user=f"system:actor:{name}")
+        client = Client(actor, apiservers, user=f"system:actor:{name}").logging_warnings()
         try:
             running: object = function(actor, client)
             # Only a call can tell: a lambda may return a coroutine.

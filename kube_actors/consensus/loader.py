@@ -1,5 +1,6 @@
 """Loads a protocol by name or from a file, and validates its options."""
 
+import inspect
 import logging
 import os
 import runpy
@@ -14,6 +15,7 @@ import anyio
 from attrs import frozen
 
 from kube_actors.consensus.node import LabError, Node
+from kube_actors.serialization import checked_as
 
 SHIPPED: Final = {
     "abd": "abd:Abd",
@@ -97,6 +99,7 @@ def locate(function: Any) -> str:
     return f"{code.co_filename}:{code.co_firstlineno}: {function.__qualname__}"
 
 
+@checked_as(LabError)
 def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = None) -> Protocol:
     """Load a protocol.
 
@@ -111,6 +114,13 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
         LabError: The protocol cannot be loaded, or an option is unknown or of the wrong type.
     """
     node = _find(source) if isinstance(source, str) else source
+    for name in (name for name in dir(node) if name.startswith("on_") or name == "status"):
+        handler = getattr(node, name)
+        if inspect.iscoroutinefunction(handler) or inspect.isgeneratorfunction(handler):
+            raise LabError(
+                f"{node.__name__}.{name} would never run: write it with `def`, without await or "
+                "yield, and put what it does into `out`"
+            )
     for name, value in (options or {}).items():
         if name not in node.defaults:
             known = ", ".join(node.defaults) or "none"

@@ -78,8 +78,7 @@ async def _run_one(
 ) -> None:
     if isinstance(controller, CustomController):
         user = f"system:controller:{controller.name}"
-        await controller.serve(
-            Client(actor, config.apiservers, user=user, metrics=metrics), metrics
-        )
+        client = Client(actor, config.apiservers, user=user, metrics=metrics)
+        await controller.serve(client.logging_warnings(), metrics)
     else:
         await run_controller(actor, controller, config, metrics)

@@ -5,13 +5,14 @@ states whether Kubernetes' guarantees allow it, and so whether a correct client 
 """
 
 from collections.abc import Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import Final, Literal
 
 from attrs import fields
 
 from kube_actors._base.frozen import frozen
-from kube_actors.serialization import Malformed
+from kube_actors.serialization import Malformed, checked_as
 
 ApiFault = Literal[
     "status",
@@ -123,6 +124,7 @@ _NOT_NEGATIVE: Final = (
 _PARAMETERS: Final = ("code", "retry_after_s", *_TIMES, "changes", "revision", "age_s", "skew_s")
 
 
+@checked_as(partial(Malformed, ""))
 @frozen
 class FaultRule:
     """A rule that injects a fault into matching API requests. An omitted filter matches everything.
@@ -207,6 +209,9 @@ class FaultRule:
     def _check_types(self) -> None:
         for name in _LISTS:
             value = getattr(self, name)
+            if isinstance(value, str | list):
+                value = (value,) if isinstance(value, str) else tuple(value)
+                object.__setattr__(self, name, value)
             if not isinstance(value, tuple) or not all(isinstance(each, str) for each in value):
                 raise Malformed(name, f"expected a tuple of strings, got {value!r}")
 

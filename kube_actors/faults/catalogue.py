@@ -7,6 +7,7 @@ registration names the systems that support it, and each of those applies its ``
 
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from datetime import timedelta
 from functools import cache, partial
 from typing import Any, ClassVar, Final, TypeVar
 
@@ -15,7 +16,7 @@ import attrs
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.effect import NO_EFFECT, PARTS, Effect
 from kube_actors.faults.selectors import parse_selectors
-from kube_actors.serialization import Malformed, StrictConverter, shown
+from kube_actors.serialization import Malformed, StrictConverter, in_unit, shown, unit_of
 
 _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
@@ -70,7 +71,12 @@ class Fault:
 
     def __attrs_post_init__(self) -> None:
         for field in attrs.fields(type(self)):
-            _check_field(field, getattr(self, field.name))
+            value = getattr(self, field.name)
+            if field.type in (int, float) and isinstance(value, str | timedelta):
+                text = value if isinstance(value, str) else f"{value.total_seconds():f}s"
+                unit = unit_of(field.name, field.metadata.get("range"))
+                object.__setattr__(self, field.name, value := in_unit(text, unit, field.name))
+            _check_field(field, value)
 
     @property
     def name(self) -> str:

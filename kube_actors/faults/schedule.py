@@ -11,6 +11,7 @@
 import json
 import math
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -19,7 +20,15 @@ import attrs
 from kube_actors._base.compat_hooks import OldAttribute, OldClassMethod, accepts_old_fields
 from kube_actors._base.frozen import frozen
 from kube_actors.faults.catalogue import Fault, fault_from_data
-from kube_actors.serialization import Malformed, in_unit, parse_document, read_document, shown
+from kube_actors.serialization import (
+    Malformed,
+    checked,
+    checked_as,
+    in_unit,
+    parse_document,
+    read_document,
+    shown,
+)
 
 FORMAT: Final = 1
 ENTRIES_MAX: Final = 10_000
@@ -43,6 +52,7 @@ def check_duration(fault: Fault, for_s: float | None) -> None:
         raise Malformed("for_s", f"{fault.name} is over at once and takes no duration")
 
 
+@checked_as(partial(Malformed, ""))
 @frozen
 class Entry:
     """One fault in a schedule, with its start time and duration.
@@ -116,6 +126,7 @@ def _in_order(entries: Iterable[Entry]) -> tuple[Entry, ...]:
 
 
 @accepts_old_fields
+@checked
 @frozen
 class Schedule:
     """A fault schedule: the faults to inject during a run, sorted by start time.
@@ -144,6 +155,7 @@ class Schedule:
         """True if some of its faults are verbs of an earlier release."""
         return len(self.entries) < len(self.all_entries)
 
+    @checked
     def until(self, end_s: float) -> "Schedule":
         """Cut the schedule off at the time at which a run heals all faults."""
         begun = (entry for entry in self.all_entries if entry.at_s <= end_s)
@@ -194,11 +206,13 @@ class Schedule:
         return cls(entries)
 
     @classmethod
+    @checked
     def parse(cls, content: str | bytes, source: str = "") -> "Schedule":
         """Parse YAML or JSON. Raises InputError, a ValueError that names the source and line."""
         return parse_document(content, source).convert(cls.from_data)
 
     @classmethod
+    @checked
     def read(cls, path: str | Path) -> "Schedule":
         """Read a schedule file. Raises InputError, a ValueError that names the file and line."""
         return read_document(Path(path)).convert(cls.from_data)

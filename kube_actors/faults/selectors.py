@@ -31,6 +31,7 @@ from typing import TYPE_CHECKING, Any, Final
 from attrs import field
 
 from kube_actors._base.frozen import frozen
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.faults.conditions import Condition, holds, parse_condition
 
 if TYPE_CHECKING:
@@ -224,7 +225,9 @@ def _select_one(selector: Selector, targets: Sequence[Target], random: Random) -
     matched = sorted({target.name for target in targets if selector.matches(target)})
     if not matched:
         problem = "is called" if selector.is_name else "matches"
-        raise UnknownTarget(f"nothing here {problem} {selector.text!r}: {_choices(targets)}")
+        names = (target.name for target in targets if selector.is_name)
+        hint = did_you_mean(selector.pattern, names)
+        raise UnknownTarget(f"nothing here {problem} {selector.text!r}: {_choices(targets)}{hint}")
     if not selector.count:
         return matched
     size = random.randint(selector.least, selector.count) if selector.least else selector.count

@@ -13,6 +13,7 @@ from typing import Concatenate, Final, Generic, ParamSpec, Self, TypeVar
 import anyio
 from attrs import evolve
 
+from kube_actors._base.blocks import block
 from kube_actors.actor import TcpNetwork, Tls
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.consensus import LabError
@@ -26,7 +27,7 @@ from kube_actors.replicated.outcomes import Outcomes, save_outcomes
 from kube_actors.replicated.peers import NODES_MAX, node_of
 from kube_actors.replicated.replica_actor import ReplicaActor
 from kube_actors.replicated.streams import Change
-from kube_actors.serialization import expand_home
+from kube_actors.serialization import checked, checked_as, expand_home
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -36,6 +37,7 @@ COMMAND_BYTES_MAX: Final = 16 << 20
 _OUTCOMES_PERIOD_S: Final = 0.5
 
 
+@checked_as(LabError)
 class Replicated(Generic[T]):
     """One node of a replicated object: ``async with Replicated(Counter, node=1, …) as counter:``.
 
@@ -192,6 +194,7 @@ class Replicated(Generic[T]):
         await actor.call(actor.replica.reads, b"")
         return deepcopy(function(actor.replica.machine.state, *args, **kwargs))
 
+    @block
     @asynccontextmanager
     async def changes(self) -> AsyncIterator[AsyncIterator[Change]]:
         """Open a stream of the calls that this node applies from now on, whichever node made them.
@@ -202,6 +205,7 @@ class Replicated(Generic[T]):
         with self._actor().replica.machine.changes.subscribe() as stream:
             yield stream
 
+    @block
     @asynccontextmanager
     async def leaders(self) -> AsyncIterator[AsyncIterator[int | None]]:
         """Open a stream of the current value of ``leader``, and of each later one."""
@@ -230,6 +234,7 @@ class Replicated(Generic[T]):
             for node in nodes_of(roster.config)
         }
 
+    @checked
     async def add_node(self, node: int, address: str) -> None:
         """Add a node at ``HOST:PORT``. It gets a vote once it runs and has caught up.
 
@@ -246,6 +251,7 @@ class Replicated(Generic[T]):
                 raise LabError(f"node {number} is at {info.address} already: remove it first")
         await self._actor().change_node(node, address)
 
+    @checked
     async def remove_node(self, node: int) -> None:
         """Remove a node, which may be this one, the leader, or one that is down or already gone.
 

@@ -13,6 +13,13 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.compat_hooks import old_names
 from kube_actors.serialization import output_kinds
+from kube_actors.serialization.arguments import (
+    BadArgument,
+    checked,
+    checked_as,
+    warn_caller,
+    warn_ignored,
+)
 from kube_actors.serialization.converter import StrictConverter, camel_case
 from kube_actors.serialization.documents import (
     FILE_VALUES_MAX,
@@ -48,7 +55,13 @@ from kube_actors.serialization.private_files import (
 from kube_actors.serialization.remedies_file import write_remedies
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
-from kube_actors.serialization.units import in_unit, parse_duration, parse_percentage, unit_of
+from kube_actors.serialization.units import (
+    in_unit,
+    parse_duration,
+    parse_percentage,
+    seconds_of,
+    unit_of,
+)
 from kube_actors.serialization.user_files import (
     FILE_BYTES_MAX,
     LOG_BYTES_MAX,
@@ -70,7 +83,13 @@ __all__ = [
     "LOG_BYTES_MAX",
     "SECRET_BYTES_MAX",
     "STDIN",
+    "BadArgument",
     "StrictConverter",
+    "checked",
+    "checked_as",
+    "warn_caller",
+    "warn_ignored",
+    "seconds_of",
     "camel_case",
     "Document",
     "InputError",

@@ -1,6 +1,7 @@
 """Numbers with units, as users write them in files and flags: ``30s``, ``1h30m``, ``20%``."""
 
 import re
+from datetime import timedelta
 from typing import Any, Final
 
 from kube_actors.serialization.errors import Malformed, shown
@@ -16,6 +17,13 @@ def parse_duration(text: str) -> float:
         raise Malformed("", f"expected a number or a duration such as 30s or 5m, got {shown(text)}")
     total_s = sum(float(number) * _UNITS_S[unit] for number, unit in re.findall(_PART, text))
     return round(-total_s if text[0] == "-" else total_s, 9)
+
+
+def seconds_of(duration: str | timedelta) -> float:
+    """Return the seconds of a duration; a bare number is in seconds. Raises Malformed."""
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    return float(duration) if re.fullmatch(_NUMBER, duration) else parse_duration(duration)
 
 
 def parse_percentage(text: str) -> float:

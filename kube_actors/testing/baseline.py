@@ -65,24 +65,24 @@ class Baseline:
             if before == values:
                 break
         revisions = {key: kv.mod_revision for key, kv in values.items()}
-        snapshot = await cluster.snapshot() if cluster._engine is None else None
-        actors = cluster._spawned.running()
+        snapshot = await cluster.snapshot() if cluster._plan.engine is None else None
+        actors = cluster._current_run("reset").spawned.running()
         namespace, runs_dns = cluster.client.namespace, cluster.wiring.runs_dns
         return cls(values, revisions, actors, namespace, runs_dns, snapshot)
 
     async def respawn(self, cluster: Cluster) -> None:
         """Start the kept actors that are not running."""
-        running = cluster._spawned.running()
+        running = cluster._current_run("reset").spawned.running()
         for address, child in self.actors.items():
             if address not in running:
-                cluster._spawned.start(child)
+                cluster._current_run("reset").spawned.start(child)
 
     async def restore(self, cluster: Cluster) -> None:
         """Revert all changes; raises NotRestored, and any error of a store transaction."""
         with anyio.move_on_after(TIMEOUT_S) as deadline:
-            await cluster._spawned.stop_all_but(self.actors)
+            await cluster._current_run("reset").spawned.stop_all_but(self.actors)
             if cluster.wiring.runs_dns and not self.runs_dns:
-                await cluster.wiring.stop_dns(cluster._root)
+                await cluster.wiring.stop_dns(cluster._current_run("reset").resources.root)
             await self._restore_objects(cluster)
         if deadline.cancelled_caught:
             raise NotRestored(f"the cluster was not reset within {TIMEOUT_S:g} s")

@@ -7,11 +7,16 @@ Every call blocks, and raises the same exceptions as its async counterpart.
 import atexit
 import os
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    ExitStack,
+    contextmanager,
+)
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, ParamSpec, Self, TypeVar, get_args
 
 import anyio
 from anyio.abc import TaskStatus
@@ -23,6 +28,7 @@ from kube_actors.cluster import (
     AlreadyRunning,
     Cluster,
     Condition,
+    InvalidConfig,
     IpFamily,
     Isolation,
     NotRunning,
@@ -30,6 +36,7 @@ from kube_actors.cluster import (
     RuntimeName,
 )
 from kube_actors.host import keep_on_fork
+from kube_actors.serialization import checked
 from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.blocking_client import BlockingClient, BlockingVerbs
 from kube_actors.testing.blocking_faults import BlockingFaults
@@ -87,6 +94,11 @@ class BlockingCluster(BlockingVerbs):
         def __init__(self, *args: Any, backend: Backend = "asyncio", **options: Any) -> None:
             self._wrap(Cluster(*args, **options), backend)
 
+        def __aenter__(self) -> NoReturn:
+            raise TypeError("write `with BlockingCluster(…)`, or use Cluster in async code")
+
+        __aexit__ = None
+
     @classmethod
     def from_file(cls, path: str | Path, *, backend: Backend = "asyncio", **overrides: Any) -> Self:
         """Create a cluster from a cluster file; see ``Cluster.from_file``."""
@@ -95,6 +107,8 @@ class BlockingCluster(BlockingVerbs):
         return made
 
     def _wrap(self, cluster: Cluster, backend: Backend) -> None:
+        if backend not in get_args(Backend):
+            raise InvalidConfig(f"backend takes 'asyncio' or 'trio', not {backend!r}")
         super().__init__(self._running_portal, cluster)
         self.cluster = cluster
         self._backend = backend
@@ -163,6 +177,7 @@ class BlockingCluster(BlockingVerbs):
         if thread is not None:
             thread.__exit__(None, None, None)
 
+    @checked
     def run(self, function: Callable[P, Awaitable[T]], /, *args: P.args, **options: P.kwargs) -> T:
         """Call an async function in the cluster's event loop and return its result.
 
@@ -218,6 +233,7 @@ class BlockingCluster(BlockingVerbs):
         """Add the cluster to a kubeconfig file; see ``Cluster.write_kubeconfig``."""
         return self.cluster.write_kubeconfig(path)
 
+    @checked
     def export_kubeconfig(self, path: str | Path = "kubeconfig") -> Path:
         """Write the kubeconfig and set ``$KUBECONFIG``, for ``!kubectl`` in a notebook."""
         written = self.write_kubeconfig(path).absolute()
@@ -230,15 +246,14 @@ class BlockingCluster(BlockingVerbs):
         done: dict[str, Any] = self._call(self.cluster.chaos, verb, targets)
         return done
 
-    @contextmanager
     def always(
         self,
         target: str,
         condition: Condition,
         *,
-        namespace: str = "default",
-        start_timeout_s: float = 60.0,
-    ) -> Iterator[None]:
+        namespace: str | None = None,
+        start_timeout_s: float | None = 60.0,
+    ) -> AbstractContextManager[None]:
         """Assert that a condition holds after every change of ``target``, during a ``with`` block.
 
         The arguments are those of ``Cluster.always``. If ``condition`` is a function, it is called
@@ -249,11 +264,15 @@ class BlockingCluster(BlockingVerbs):
                 synchronous code cannot be cancelled.
             ValueError: ``condition`` is an invalid expression.
         """
+        block = self.cluster.always(
+            target, condition, namespace=namespace, start_timeout_s=start_timeout_s
+        )
+        return self._checking(block)
 
+    @contextmanager
+    def _checking(self, block: AbstractAsyncContextManager[None]) -> Iterator[None]:
         async def check(task_status: TaskStatus[anyio.Event]) -> None:
-            async with self.cluster.always(
-                target, condition, namespace=namespace, start_timeout_s=start_timeout_s
-            ):
+            async with block:
                 task_status.started(done := anyio.Event())
                 await done.wait()
 

@@ -1,9 +1,11 @@
 """``BlockingClient``: every method of ``Client``, as a blocking call."""
 
-from typing import Protocol, TypeVar, cast, overload
+from collections.abc import Iterable
+from contextlib import AbstractContextManager
+from typing import Any, Protocol, TypeVar, cast, overload
 
 from kube_actors.api import Kind, Object
-from kube_actors.client import Client, PodHandle
+from kube_actors.client import Client, Event, PodHandle
 from kube_actors.testing.proxies import Blocking, awaited, entered
 
 T = TypeVar("T")
@@ -73,6 +75,17 @@ class _List(Protocol):
     ) -> list[T]: ...
 
 
+class _Watch(Protocol):
+    @overload
+    def __call__(
+        self, kind: Kind | str, namespace: str | None = None, **options: Any
+    ) -> AbstractContextManager[Iterable[Event[Object]]]: ...
+    @overload
+    def __call__(
+        self, kind: type[T], namespace: str | None = None, **options: Any
+    ) -> AbstractContextManager[Iterable[Event[T]]]: ...
+
+
 class BlockingPod(Blocking):
     """A ``PodHandle`` for synchronous code."""
 
@@ -106,7 +119,7 @@ class BlockingVerbs(Blocking):
     delete = awaited(Client.delete)
     delete_collection = awaited(Client.delete_collection)
     wait_for = awaited(Client.wait_for)
-    watch = entered(Client.watch)
+    watch = cast("_Watch", entered(Client.watch))
     bind = awaited(Client.bind)
     evict = awaited(Client.evict)
     logs = awaited(Client.logs)

@@ -9,7 +9,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from functools import cache, partial, update_wrapper
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, NoReturn, ParamSpec, TypeVar
 
 from anyio.from_thread import BlockingPortal
 
@@ -48,11 +48,12 @@ class Blocking:
     def _call(self, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
         async def call() -> Any:
             result = method(*args, **options)
-            return await result if inspect.isawaitable(result) else result
+            is_block = isinstance(result, AbstractAsyncContextManager)
+            return await result if inspect.isawaitable(result) and not is_block else result
 
         result = self._portal().call(call)
         if isinstance(result, AbstractAsyncContextManager):
-            return self._entered(result)
+            return _Entered(self._entered(result), getattr(method, "__name__", ""))
         return self._wrapped(result)
 
     @contextmanager
@@ -68,6 +69,22 @@ class Blocking:
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._target!r}>"
+
+
+class _Entered(AbstractContextManager[Any]):
+    """A blocking call's context manager, which explains a ``for`` over it."""
+
+    def __init__(self, manager: AbstractContextManager[Any], name: str) -> None:
+        self._manager, self._name = manager, name
+
+    def __enter__(self) -> Any:
+        return self._manager.__enter__()
+
+    def __exit__(self, *ending: Any) -> bool | None:
+        return self._manager.__exit__(*ending)
+
+    def __iter__(self) -> NoReturn:
+        raise TypeError(f"write `with {self._name}(…) as items:`, and in it `for item in items:`")
 
 
 class BlockingIterable(Blocking):

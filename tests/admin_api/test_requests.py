@@ -128,7 +128,7 @@ async def test_a_bad_chaos_request_is_one_line_and_breaks_nothing() -> None:
         machines = {name: m.supervisor for name, m in cluster.faults.machines.items()}
         for asked, line in BAD_CHAOS:
             with pytest.raises(Malformed) as refused:
-                await cluster._debug("chaos", asked)
+                await cluster._run.debug("chaos", asked)
             assert str(refused.value) == line
         assert {name: m.supervisor for name, m in cluster.faults.machines.items()} == machines
         await works(cluster, "still")

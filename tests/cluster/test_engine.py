@@ -40,4 +40,4 @@ async def test_a_cluster_runs_on_another_engine_than_its_own_raft_group() -> Non
         headline = render_status(ClusterStatus.read(status))[0]
         assert headline.startswith("healthy: 3 of 3 masters reach the external store")
         with pytest.raises(ValueError, match="use its own tools"):
-            await cluster._debug("store/members", {})
+            await cluster._run.debug("store/members", {})

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.cluster import NotReady, readiness
+from kube_actors.cluster import NotReady, launch, readiness
 from tests.cluster.few_controllers import only
 
 pytestmark = [pytest.mark.anyio]
@@ -51,7 +51,7 @@ async def test_nodes_of_later_waves_wait_for_the_masters_and_are_ready_with_the_
     cluster, waiting = simulated(40), []
 
     async def count() -> None:
-        while "faults" not in vars(cluster):
+        while cluster._run is None:
             await anyio.lowlevel.checkpoint()
         waiting.append(sum(name.startswith("node/") for name in cluster.faults.machines))
 
@@ -68,7 +68,7 @@ async def test_nodes_of_later_waves_wait_for_the_masters_and_are_ready_with_the_
 async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
     anyio_backend: tuple[str, dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    start = Cluster._start_node
+    start = launch._start_node
 
     def slow(*given: Any) -> None:
         start(*given)
@@ -77,7 +77,7 @@ async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
         else:
             asyncio.get_running_loop()._virtual_s += 0.2  # type: ignore[attr-defined]
 
-    monkeypatch.setattr(Cluster, "_start_node", slow)
+    monkeypatch.setattr(launch, "_start_node", slow)
     async with Cluster(
         1, 80, runtime="simulated", listen=None, ready_timeout_s=5, controllers=only()
     ):

@@ -157,7 +157,7 @@ async def test_the_snapshot_of_a_silent_member_times_out():
 async def test_defragmentation_goes_on_past_a_member_that_is_down():
     async with bare() as cluster:
         cluster.faults.kill("store/1")
-        answer = await cluster._debug("store/defrag", {})
+        answer = await cluster._run.debug("store/defrag", {})
         assert (list(answer["members"]), list(answer["failed"])) == (["2", "3"], ["1"])
 
 
@@ -224,7 +224,7 @@ async def test_a_full_disk_is_named(verb, body, writer, tmp_path, monkeypatch):
     async with bare(data_dir=tmp_path) as cluster:
         monkeypatch.setattr(f"kube_actors.store.disk.{writer}", fail)
         with pytest.raises((ValueError, ActorError), match="No space left on device"):
-            await cluster._debug(f"store/{verb}", body)
+            await cluster._run.debug(f"store/{verb}", body)
 
 
 async def test_an_update_is_refused_if_it_collides_or_would_be_undone():
@@ -232,9 +232,9 @@ async def test_an_update_is_refused_if_it_collides_or_would_be_undone():
         await cluster.store.update_member(3, name="three", peer_urls=("https://three",))
         await cluster.store.update_member(3, name="three")
         with pytest.raises(ValueError, match="member 3 is called 'three' already"):
-            await cluster._debug("store/update", {"member": 2, "name": "three"})
+            await cluster._run.debug("store/update", {"member": 2, "name": "three"})
         with pytest.raises(ValueError, match="member 3 has the peer url"):
-            await cluster._debug("store/update", {"member": 2, "peerUrls": ["https://three"]})
+            await cluster._run.debug("store/update", {"member": 2, "peerUrls": ["https://three"]})
         of_processes = StoreAdministration(cluster.actor, 3, None)
         await of_processes.answer("update", {"member": 3, "peerUrls": ["https://three"]})
         with pytest.raises(ValueError, match="publishes its own name"):

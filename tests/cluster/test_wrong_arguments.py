@@ -25,11 +25,14 @@ MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data
         ({"data_dir": 3}, "data_dir takes a path, not 3"),
         ({"timings": "quick"}, "timings takes Timings, not 'quick'"),
         ({"seed": "1"}, "seed takes an integer, not '1'"),
-        ({"ready_timeout_s": "3"}, "ready_timeout_s takes a number of seconds, not '3'"),
+        (
+            {"ready_timeout_s": "x"},
+            "ready_timeout_s takes seconds, or a duration such as '5m', not 'x'",
+        ),
         ({"scheduler": {}}, "scheduler takes the result of read_scheduler, not {}"),
         ({"token_issuers": "x"}, "token_issuers takes a list of TokenIssuer, not 'x'"),
-        ({"snapshot": "x"}, "snapshot takes the bytes returned by snapshot(), not 'x'"),
-        ({"engine": "etcd"}, "engine takes a function of an actor, not 'etcd'"),
+        ({"snapshot": "x"}, "snapshot takes bytes or None, not 'x'"),
+        ({"engine": "etcd"}, "engine takes a function or None, not 'etcd'"),
     ],
 )
 def test_a_cluster_that_cannot_be_built(options: dict[str, Any], said: str) -> None:
@@ -46,9 +49,7 @@ def test_a_node_that_cannot_be(options: dict[str, Any]) -> None:
         NodeSpec(**options)
 
 
-@pytest.mark.parametrize(
-    "command", ["sh -c x", 3, [3], Image(env={"A": 1}), Image(directories={"/a": None})]
-)  # type: ignore[dict-item]
+@pytest.mark.parametrize("command", ["sh -c x", 3, [3], Image(env={"A": 1})])
 def test_an_image_is_a_command_in_several_texts(command: Any) -> None:
     with pytest.raises(InvalidConfig, match="images takes a dict of image names"):
         Cluster(images={"mine": command})
@@ -62,30 +63,30 @@ def test_images_are_not_run_without_namespaces() -> None:
 Ask = Callable[[Cluster], Awaitable[Any]]
 
 ASKED: list[tuple[Ask, type[Exception], str]] = [
-    (lambda c: c.client.apply(42), TypeError, "a manifest must be an object, .* not 42"),  # type: ignore[arg-type]
-    (lambda c: c.client.apply([MAP, None]), TypeError, "not None"),  # type: ignore[list-item]
+    (lambda c: c.client.apply(42), TypeError, "manifest takes a dict.* not 42"),  # type: ignore[arg-type]
+    (lambda c: c.client.apply([MAP, None]), TypeError, "manifest takes"),  # type: ignore[list-item]
     (lambda c: c.client.apply({"a": object()}), TypeError, "JSON-serializable"),
     (lambda c: c.client.apply("no/such/place"), FileNotFoundError, "no/such/place"),
-    (lambda c: c.client.create("x"), TypeError, "an object must be a dict"),  # type: ignore[arg-type]
+    (lambda c: c.client.create("x"), TypeError, "obj takes a dict"),  # type: ignore[arg-type]
     (lambda c: c.client.create({}), ValueError, "Object 'apiVersion' is missing"),
     (lambda c: c.client.create({**MAP, "metadata": 3}), TypeError, "must be a dict, not 3"),
     (lambda c: c.client.update({**MAP, "metadata": {}}), ValueError, "may not be empty"),
-    (lambda c: c.client.patch("cm", "a", {}, type="foo"), ValueError, "apply, merge"),  # type: ignore[arg-type]
+    (lambda c: c.client.patch("cm", "a", {}, type="foo"), ValueError, "'merge', 'json'"),  # type: ignore[arg-type]
     (lambda c: c.client.get("cm", ""), ValueError, "resource name may not be empty"),
-    (lambda c: c.client.get("cm", 3), TypeError, "the name of an object"),  # type: ignore[arg-type]
+    (lambda c: c.client.get("cm", 3), TypeError, "name takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.get("cm", "a/b"), ValueError, "may not contain '/'"),
-    (lambda c: c.client.get(3, "a"), TypeError, "a kind must be a string"),  # type: ignore[arg-type]
-    (lambda c: c.client.get("cm", "a", 3), TypeError, "a namespace must be a string"),  # type: ignore[arg-type]
+    (lambda c: c.client.get(3, "a"), TypeError, "kind takes a Kind, a string"),  # type: ignore[arg-type]
+    (lambda c: c.client.get("cm", "a", 3), TypeError, "namespace takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.list("cm", label_selector={"a": "b"}), TypeError, "takes a string"),  # type: ignore[arg-type]
-    (lambda c: c.client.raw("/api"), TypeError, "raw takes an ApiRequest"),  # type: ignore[arg-type]
+    (lambda c: c.client.raw("/api"), TypeError, "request takes an ApiRequest"),  # type: ignore[arg-type]
     (lambda c: c.client.delete("cm", ""), ValueError, "resource name may not be empty"),
-    (lambda c: c.client.delete("cm", None), TypeError, "the name of an object"),  # type: ignore[arg-type]
+    (lambda c: c.client.delete("cm", None), TypeError, "name takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.logs("default", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.wait_for("a", "create"), ValueError, "a target must be kind/name"),
-    (lambda c: c.wait_for(3, "create"), TypeError, "a target must be a string"),  # type: ignore[arg-type]
-    (lambda c: c.wait_for("cm/a", 3), TypeError, "a condition must be a string"),  # type: ignore[arg-type]
-    (lambda c: c.wait_for("cm/a", "x", timeout_s="3"), TypeError, "timeout_s must be a"),  # type: ignore[arg-type]
-    (lambda c: c.rebuild_store("1"), ValueError, "there is no master '1'"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for(3, "create"), TypeError, "target takes a string"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for("cm/a", 3), TypeError, "condition takes a string"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for("cm/a", "x", timeout_s="x"), TypeError, "timeout_s takes seconds"),  # type: ignore[arg-type]
+    (lambda c: c.rebuild_store(2), ValueError, "there is no master 2"),
 ]
 
 
@@ -96,10 +97,10 @@ async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
         for ask, kind, said in ASKED:
             with pytest.raises(kind, match=said):
                 await ask(cluster)
-        for targets in (3, [3], None):
-            with pytest.raises(ValueError, match="a target must be a string"):
+        for targets in (3, [3]):
+            with pytest.raises(ValueError, match=r"targets takes a string|a target must be"):
                 cluster.chaos("kill", targets)  # type: ignore[arg-type]
-        with pytest.raises(TypeError, match="a rule must be a FaultRule"):
+        with pytest.raises(TypeError, match="rules takes a FaultRule"):
             cluster.faults.add("lose-answer")  # type: ignore[arg-type]
         with pytest.raises(KeyError, match=r"^nothing here is called 'x'"):
             cluster.chaos("kill", "x")

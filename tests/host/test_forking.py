@@ -67,7 +67,8 @@ async def main():
                 os._exit(99)
             print(status_of(child), flush=True)
         await anyio.to_thread.run_sync(int)
-        print((await cluster.client.get("namespaces", "default"))["kind"], cluster._files.exists())
+        files = cluster._run.resources.files
+        print((await cluster.client.get("namespaces", "default"))["kind"], files.exists())
 
 anyio.run(main, backend=sys.argv[2])
 """

@@ -7,17 +7,19 @@ from kube_actors.api.kinds import Object
 from kube_actors.api.resource_classes.codec import to_data
 from kube_actors.api.resource_classes.fields import is_model
 from kube_actors.api.resource_classes.schema import schema_of
+from kube_actors.serialization import checked
 
 T = TypeVar("T")
 
 _DEFINITION = "__custom_resource_definition__"
 
 
+@checked
 def custom_resource(
     api_version: str,
     *,
     plural: str = "",
-    short_names: Sequence[str] = (),
+    short_names: str | Sequence[str] = (),
     namespaced: bool = True,
 ) -> Callable[[type[T]], type[T]]:
     """Return a decorator that makes an attrs class, dataclass or pydantic model a custom resource.
@@ -42,6 +44,8 @@ def custom_resource(
     if "." not in group or not version:
         raise ValueError(f"api_version must look like 'example.com/v1', not {api_version!r}")
 
+    aliases = short_names.split() if isinstance(short_names, str) else list(short_names)
+
     def declare(cls: type[T]) -> type[T]:
         if not is_model(cls):
             raise TypeError(
@@ -60,7 +64,7 @@ def custom_resource(
             "metadata": {"name": f"{names['plural']}.{group}"},
             "spec": {
                 "group": group,
-                "names": {**names, "shortNames": list(short_names)},
+                "names": {**names, "shortNames": aliases},
                 "scope": "Namespaced" if namespaced else "Cluster",
                 "versions": [served],
             },
@@ -71,6 +75,7 @@ def custom_resource(
     return declare
 
 
+@checked
 def crd_of(cls: type) -> Object:
     """Return the CustomResourceDefinition of a ``custom_resource`` class, for ``client.apply``.
 

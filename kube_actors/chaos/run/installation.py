@@ -7,7 +7,7 @@ from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.apiserver import AdmissionContext, Mutating
 from kube_actors.chaos.plan import Chart, Plan, patched
 from kube_actors.chaos.run.load import require_port
-from kube_actors.client import Client, objects_of, read_manifest
+from kube_actors.client import Client, apply_all, objects_of, read_manifest
 
 _ADAPTED: Final = (
     *("cronjobs", "daemonsets", "deployments", "jobs", "persistentvolumes", "pods"),
@@ -51,10 +51,10 @@ async def install(
     done = 0
     for chart in charts:
         assert helm is not None
-        await client.apply(manifests[done : chart.span.start], namespace=plan.namespace)
+        await apply_all(client, manifests[done : chart.span.start], plan.namespace)
         await helm(chart)
         done = chart.span.stop
-    await client.apply(manifests[done:], namespace=plan.namespace)
+    await apply_all(client, manifests[done:], plan.namespace)
     for probe in plan.probes:
         require_port(probe, await client.get("services", probe.service, probe.namespace))
     for request in (plan.requests.write, plan.requests.read) if plan.requests else ():

@@ -9,7 +9,7 @@ the result of ``project``, never the decoded object.
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
-from typing import Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 from zlib import crc32
 
 import anyio
@@ -62,7 +62,7 @@ class _IdleTimeout:
 
     __slots__ = ("_timer", "_timers", "_watch", "heard_s", "lost")
 
-    def __init__(self, timers: Timers, watch: Watch) -> None:
+    def __init__(self, timers: Timers, watch: Watch[Any]) -> None:
         self._timers, self._watch = timers, watch
         self.heard_s, self.lost = timers.now(), False
 

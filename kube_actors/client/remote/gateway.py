@@ -10,6 +10,7 @@ from pathlib import Path
 import anyio
 import httpx
 
+from kube_actors._base.blocks import block
 from kube_actors.actor import (
     Actor,
     ActorSystem,
@@ -28,6 +29,7 @@ from kube_actors.client.remote.access import find_access
 from kube_actors.client.remote.transport import Transport, closing, is_proxied, refusal
 from kube_actors.client.remote.watches import relay_watch
 from kube_actors.client.transport import FailoverTransport
+from kube_actors.serialization import checked
 
 _ADDRESS = Address("apiserver/remote")
 _LOOK_S = 5.0
@@ -36,6 +38,8 @@ _REQUEST_S = 70.0
 _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
 
+@block
+@checked
 @asynccontextmanager
 async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
     """Open a ``Client`` for the cluster that kubectl would use: ``async with connect() as client``.
@@ -69,7 +73,9 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             failover = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
-            yield Client(actor, (_ADDRESS,), transport=failover, namespace=access.config.namespace)
+            namespace = access.config.namespace
+            client = Client(actor, (_ADDRESS,), transport=failover, namespace=namespace)
+            yield client.logging_warnings()
     except ExceptionGroup as group:
         raise unwrap_single(group) from None
 

@@ -13,6 +13,7 @@ from urllib.parse import parse_qsl, unquote
 
 import anyio
 
+from kube_actors._base.blocks import block
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Object, StatusError, errors
 from kube_actors.client.conditions import Condition
@@ -22,9 +23,11 @@ from kube_actors.client.streaming.commands import Begin, copy_in, copy_out, run_
 from kube_actors.client.streaming.proxied import ProxyResponse, proxied
 from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream, open_api_stream, open_stream
+from kube_actors.client.targets import split_target
 from kube_actors.client.transport import status_of
 from kube_actors.client.verbs import Query, Verbs, query_of
 from kube_actors.client.waiting import wait_for
+from kube_actors.serialization import checked
 
 _ON_ITS_WAY = (None, "ContainerCreating", "PodInitializing")
 _REMOVE_S = 5.0
@@ -37,6 +40,7 @@ class PodStreaming(ABC):
     @abstractmethod
     def _api(self) -> Verbs: ...
 
+    @checked
     async def logs(
         self,
         namespace: str,
@@ -68,6 +72,8 @@ class PodStreaming(ABC):
             raise status_of(response)
         return bytes(response.body).decode(errors="replace")
 
+    @block
+    @checked
     @asynccontextmanager
     async def follow_logs(
         self,
@@ -96,6 +102,7 @@ class PodStreaming(ABC):
         ):
             yield pieces
 
+    @checked
     async def exec(
         self,
         namespace: str,
@@ -122,6 +129,8 @@ class PodStreaming(ABC):
         """
         return await run_to_completion(self._begin(namespace, pod, container), command, stdin)
 
+    @block
+    @checked
     def exec_stream(
         self,
         namespace: str,
@@ -145,6 +154,8 @@ class PodStreaming(ABC):
         words = (("command", each) for each in _words(command))
         return self._talk(namespace, pod, "exec", (*_streams(container, stdin, tty), *words))
 
+    @block
+    @checked
     def attach(
         self,
         namespace: str,
@@ -157,12 +168,15 @@ class PodStreaming(ABC):
         """Attach to a container's main process; otherwise like ``exec_stream``."""
         return self._talk(namespace, pod, "attach", _streams(container, stdin, tty))
 
+    @block
+    @checked
     def port_forward(
         self, namespace: str, pod: str, port: int
     ) -> AbstractAsyncContextManager[PodStream]:
         """Return an async context manager for one TCP connection to a pod's port, on any node."""
         return self._talk(namespace, pod, "portforward", (("ports", str(port)),))
 
+    @checked
     async def copy_to(
         self, namespace: str, pod: str, source: str | Path, target: str, *, container: str = ""
     ) -> None:
@@ -181,6 +195,7 @@ class PodStreaming(ABC):
         """
         await copy_in(self._begin(namespace, pod, container), Path(source), target)
 
+    @checked
     async def copy_from(
         self, namespace: str, pod: str, source: str, target: str | Path, *, container: str = ""
     ) -> None:
@@ -202,6 +217,8 @@ class PodStreaming(ABC):
         """
         await copy_out(self._begin(namespace, pod, container), source, Path(target))
 
+    @block
+    @checked
     @asynccontextmanager
     async def proxy(
         self,
@@ -229,16 +246,17 @@ class PodStreaming(ABC):
         Raises:
             ValueError: ``target`` is not a pod, Service or node.
         """
-        named, _, name = target.partition("/")
+        named, own, name, _ = split_target(target)
         kind = await self._api.kind(named) if name else None
         if kind is None or kind.subresource("proxy") is None:
             raise ValueError(
                 f"a target must be pod/name, service/name or node/name, not {target!r}"
             )
         path, _, query = path.partition("?")
+        root = object_path(kind, own or namespace, name, "proxy")
         request = ApiRequest(
             method.upper(),
-            f"{object_path(kind, namespace, name, 'proxy')}/{unquote(path.removeprefix('/'))}",
+            f"{root}/{unquote(path.removeprefix('/'))}",
             tuple(parse_qsl(query, keep_blank_values=True)),
             body=Blob(body),
             accept="*/*",
@@ -247,6 +265,8 @@ class PodStreaming(ABC):
         async with proxied(self._api.transport, request) as response:
             yield response
 
+    @block
+    @checked
     @asynccontextmanager
     async def run_pod(
         self,
@@ -256,7 +276,7 @@ class PodStreaming(ABC):
         command: Sequence[str] = (),
         *,
         tty: bool = False,
-        timeout_s: float = 60.0,
+        timeout_s: float | None = 60.0,
     ) -> AsyncIterator[PodStream]:
         """Run a temporary pod and attach to it, like ``kubectl run -i --rm``. Use with ``async
         with``.
@@ -295,6 +315,8 @@ class PodStreaming(ABC):
                 if uid:
                     await self._api.delete("pods", name, namespace, uid=uid)
 
+    @block
+    @checked
     @asynccontextmanager
     async def debug(
         self,
@@ -305,7 +327,7 @@ class PodStreaming(ABC):
         *,
         target: str = "",
         tty: bool = False,
-        timeout_s: float = 60.0,
+        timeout_s: float | None = 60.0,
     ) -> AsyncIterator[PodStream]:
         """Add an ephemeral container to a pod and attach to it, like ``kubectl debug -i``.
 
@@ -324,7 +346,9 @@ class PodStreaming(ABC):
         async with self.attach(namespace, pod, container=name, stdin=True, tty=tty) as stream:
             yield stream
 
-    async def _started(self, namespace: str, pod: str, container: str, timeout_s: float) -> None:
+    async def _started(
+        self, namespace: str, pod: str, container: str, timeout_s: float | None
+    ) -> None:
         found = await wait_for(
             self._api,
             f"pod/{pod}",
@@ -355,9 +379,7 @@ def _path(namespace: str, pod: str, subresource: str) -> str:
 
 
 def _words(command: Sequence[str]) -> list[str]:
-    if isinstance(command, str):
-        raise TypeError(f"a command must be a list of strings, as in {['sh', '-c', command]}")
-    return list(command)
+    return [each if isinstance(each, str) else str(each) for each in command]
 
 
 def _streams(container: str, stdin: bool, tty: bool) -> Query:

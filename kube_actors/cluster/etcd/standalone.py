@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from importlib import import_module
 from pathlib import Path
+from typing import NamedTuple
 
 import anyio
 from attrs import evolve
@@ -34,7 +35,7 @@ from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.etcd.endpoints import issue_certificates, serve_members
 from kube_actors.cluster.faults import Machine, most_stores_failed
 from kube_actors.cluster.keys import cluster_number, keys_for
-from kube_actors.cluster.lifecycle import Lifecycle
+from kube_actors.cluster.lifecycle import Lifecycle, OfRun
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.serialization import expand_home
@@ -45,7 +46,13 @@ POLL_S = 0.02
 _WILDCARDS = ("0.0.0.0", "::")
 
 
-class StoreServer(Lifecycle):
+class _Served(NamedTuple):
+    endpoints: list[str]
+    certificates: Path
+    store: StoreClient
+
+
+class StoreServer(Lifecycle[_Served]):
     """A Raft group of store members in this event loop, each with an etcd endpoint.
 
     Use it with ``async with``, or ``start`` and ``stop`` it. It needs the extra ``etcd``.
@@ -75,9 +82,9 @@ class StoreServer(Lifecycle):
         NotReady: On start, if no majority of the members comes up.
     """
 
-    endpoints: list[str]
-    certificates: Path
-    store: StoreClient
+    endpoints = OfRun[list[str]]("The client URLs of the members that started.")
+    certificates = OfRun[Path]("With TLS, holds ``ca.crt``, ``etcd-root.crt`` and its key.")
+    store = OfRun[StoreClient]("A client that bypasses the network and etcd's authentication.")
 
     def __init__(
         self,
@@ -91,6 +98,7 @@ class StoreServer(Lifecycle):
         quota_bytes: int = QUOTA_BYTES,
         ready_timeout_s: float = 60.0,
     ) -> None:
+        super().__init__()
         import_module("kube_actors.etcd")
         self._data_dir = None if data_dir is None else expand_home(data_dir).absolute()
         if members is None:
@@ -132,8 +140,8 @@ class StoreServer(Lifecycle):
         listen = self._listen or EtcdListen(path=str(directory / "etcd.sock"), option="listen")
         hosts = tuple(host for host in (listen.advertised, listen.host) if host)
         keys = keys_for(self._data_dir, hosts, now_s=time.time(), entropy=os.urandom)
-        self.certificates = self._certificates or directory / "etcd"
-        tls = issue_certificates(keys, self.certificates) if listen.secure else None
+        certificates = self._certificates or directory / "etcd"
+        tls = issue_certificates(keys, certificates) if listen.secure else None
         seed, count = int.from_bytes(os.urandom(8)), len(self._machines)
         cluster_id = cluster_number(keys.authority)
         async with (
@@ -145,10 +153,11 @@ class StoreServer(Lifecycle):
             ) as urls,
         ):
             self._start_members(supervisor)
-            self.store = StoreClient(actor, [member_address(n) for n in range(1, count + 1)])
+            store = StoreClient(actor, [member_address(n) for n in range(1, count + 1)])
             await self._wait_ready(actor, urls)
             members = zip(urls, self._machines, strict=True)
-            self.endpoints = [url for url, machine in members if not machine.trouble]
+            endpoints = [url for url, machine in members if not machine.trouble]
+            self._run = _Served(endpoints, certificates, store)
             yield
 
     def _start_members(self, supervisor: Supervisor) -> None:

@@ -7,6 +7,8 @@ from types import MethodType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
 import kube_actors.faults as kinds
+from kube_actors._base.near_miss import did_you_mean
+from kube_actors.serialization import checked
 
 Targets = str | Sequence[str]
 P = ParamSpec("P")
@@ -45,7 +47,7 @@ def _function(kind: Any) -> Any:
     vars(method)["__signature__"] = signature(method).replace(parameters=parameters)
     method.__name__ = method.__qualname__ = kind._name.replace("-", "_")
     method.__doc__ = kind.__doc__
-    return method
+    return checked(method)
 
 
 class DerivedMethods(Generic[H_co]):
@@ -91,5 +93,6 @@ class DerivedMethods(Generic[H_co]):
         def __getattr__(self, name: str) -> Any:
             fault = name.replace("_", "-")
             if fault.startswith("api-") or fault not in kinds.supported_faults("cluster"):
-                return object.__getattribute__(self, name)
+                hint = did_you_mean(name, dir(self)) if name[0] != "_" else ""
+                raise AttributeError(f"{type(self).__name__!r} has no attribute {name!r}{hint}")
             return MethodType(_function(kinds.CATALOGUE[fault].fault_class), self)

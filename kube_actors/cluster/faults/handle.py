@@ -1,5 +1,6 @@
 """Handles of injected faults."""
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any, Final, Self
 
@@ -7,6 +8,7 @@ import anyio
 
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.faults import Fault, FaultHit
+from kube_actors.serialization import checked
 
 _OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 _UNITS: Final = {
@@ -30,7 +32,26 @@ _UNITS: Final = {
 """What a handle counts, by the fault's name or else its group."""
 
 
-class FaultHandle:
+class _HealedOnExit(ABC):
+    """Heals when its block ends. That awaits nothing, so ``with`` and ``async with`` are alike."""
+
+    @abstractmethod
+    def heal(self) -> None: ...
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.heal()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.heal()
+
+
+class FaultHandle(_HealedOnExit):
     """One injected fault. As a context manager it heals the fault when its block ends.
 
     Attributes:
@@ -91,12 +112,6 @@ class FaultHandle:
         is_api_fault = self.fault.spec.group == "api"
         return not is_api_fault and all(name.startswith(_OUTSIDE_MASTERS) for name in self.targets)
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.heal()
-
     def heal(self) -> None:
         """End this fault and no other. Does nothing if it has ended already."""
         if self.active:
@@ -116,6 +131,7 @@ class FaultHandle:
             self.warnings.append(text)
             self.on_warning(self, text)
 
+    @checked
     def release(self, *targets: str) -> None:
         """Heal this fault on the given targets only. The fault ends once no target is left."""
         self.remaining = tuple(name for name in self.remaining if name not in targets)
@@ -158,7 +174,7 @@ class FaultHandle:
         return f"<FaultHandle {self.id}: {self}{'' if self.active else ', ended'}>"
 
 
-class AddedRules:
+class AddedRules(_HealedOnExit):
     """API fault rules that apply until ``heal``, or until their ``with`` block ends."""
 
     def __init__(self, book: FaultRuleSet, names: tuple[str, ...]) -> None:
@@ -170,12 +186,6 @@ class AddedRules:
     def affected(self) -> int:
         """The number of requests and events that these rules have affected."""
         return sum(rule.struck for rule in self._rules)
-
-    def __enter__(self) -> "AddedRules":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.heal()
 
     @property
     def hits(self) -> tuple[FaultHit, ...]:

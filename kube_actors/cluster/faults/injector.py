@@ -28,6 +28,7 @@ from kube_actors.cluster.faults.probes import ScriptedProbes
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
 from kube_actors.cluster.faults.real_pods import skew_real_pods, warn_of_unreached_pods
+from kube_actors.cluster.host_loop import NotRunning
 from kube_actors.faults import (
     BUILTIN_FAULTS,
     WORKLOAD_KINDS,
@@ -55,6 +56,7 @@ from kube_actors.faults import (
     select,
 )
 from kube_actors.raft import MAJORITY
+from kube_actors.serialization import checked
 
 _log = logging.getLogger(__name__)
 _RECENT_S: Final = 60.0
@@ -89,6 +91,7 @@ class Injector:
         self.leader: Callable[[], int] = lambda: 0
         self.quorum = MAJORITY
         self.logs_warnings = True
+        self._has_ended = False
         self._active: dict[int, FaultHandle] = {}
         self._rules: dict[str, FaultHandle] = {}
         self._timers: dict[int, Timer] = {}
@@ -138,6 +141,14 @@ class Injector:
         for handle in self.active:
             self._check_effect(handle)
 
+    def ended(self) -> None:
+        """Refuse further faults. The cluster calls this."""
+        self._has_ended = True
+
+    def _check_running(self) -> None:
+        if self._has_ended:
+            raise NotRunning("the cluster has stopped: inject faults inside its `with` block")
+
     @property
     def active(self) -> tuple[FaultHandle, ...]:
         """The faults that are in force, oldest first."""
@@ -166,6 +177,7 @@ class Injector:
         recent = (f"{each} ({age_s:.1f} s ago)" for age_s, each in ages if age_s <= _RECENT_S)
         return (*map(str, self.active), *recent)
 
+    @checked
     def inject(self, fault: Fault | FaultRule, for_s: float | None = None) -> FaultHandle:
         """Inject a fault. If this raises, nothing has changed.
 
@@ -179,8 +191,7 @@ class Injector:
             ValueError: The duration is invalid.
         """
         fault = ApiRule(fault) if isinstance(fault, FaultRule) else fault
-        if not isinstance(fault, Fault):
-            raise TypeError(f"expected a fault such as Kill('master/1'), not {fault!r}")
+        self._check_running()
         require_system(fault, "cluster")
         check_duration(fault, for_s)
         if isinstance(fault, ApiRule):
@@ -204,6 +215,7 @@ class Injector:
             self._timers[handle.id] = self._system.timers.after(for_s, handle.heal)
         return handle
 
+    @checked
     def heal(self, *ids: int) -> None:
         """End the faults with these ids, or all faults.
 
@@ -256,6 +268,7 @@ class Injector:
         return groups, peers
 
     def _select(self, fault: Fault, texts: Iterable[str]) -> tuple[str, ...]:
+        self._check_running()
         names: dict[str, None] = {}
         for selector in (each for text in texts for each in parse_selectors(text)):
             for name in self._matches(fault, selector):

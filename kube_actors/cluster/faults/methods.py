@@ -21,7 +21,7 @@ from kube_actors.faults import (
     UnknownTarget,
     select,
 )
-from kube_actors.serialization import in_unit
+from kube_actors.serialization import checked, in_unit
 
 _log = logging.getLogger(__name__)
 
@@ -45,6 +45,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     # Processes
 
+    @checked
     def crash(self, target: Targets) -> FaultHandle:
         """Crash the target as an unhandled exception would; its supervisor restarts it.
 
@@ -58,6 +59,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
             log_event(_log, logging.WARNING, "chaos", "fault-skipped", fault="crash", down=name)
         return self._begin(fault, (running,))
 
+    @checked
     def pause(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
         """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too.
 
@@ -74,6 +76,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
                 log_event(_log, logging.WARNING, "chaos", "fault-partial", on=name, why=obstacle)
         return self._expire(self._begin(fault, groups, (), for_s), for_s)
 
+    @checked
     def shutdown(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
         """Have a node end its pods and power off. Raises ValueError unless it is a node and up."""
         fault = kinds.Shutdown(target)
@@ -87,10 +90,12 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
                 )
         return self.inject(kinds.Shutdown(names), for_s)
 
+    @checked
     def revive(self, target: Targets) -> None:
         """Restart a target that was killed or shut down. It keeps the data that it had stored."""
         self._release(target, (kinds.Kill, kinds.Shutdown))
 
+    @checked
     def resume(self, target: Targets) -> None:
         """Unfreeze a paused target. If the target is a machine, its paused actors resume too."""
         self._release(target, (kinds.Pause,))
@@ -123,20 +128,24 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     # Network
 
+    @checked
     def partition(
         self, *groups: Targets, one_way: bool = False, for_s: float | None = None
     ) -> FaultHandle:
         """Cut the links between the groups, or between a single group and everything else."""
         return self.inject(kinds.Partition(groups, one_way=one_way), for_s)
 
-    def lose(self, target: Targets, probability: float) -> FaultHandle:
+    @checked
+    def lose(self, target: Targets, probability: float | str) -> FaultHandle:
         """Drop the target's messages with the given probability.
 
         Unlike ``loss``, this replaces an earlier ``lose`` on the same target instead of adding to
         it.
         """
-        return self._set(kinds.Loss(target, probability), probability)
+        share = in_unit(probability, "share", "probability")
+        return self._set(kinds.Loss(target, share), share)
 
+    @checked
     def delay(
         self,
         target: Targets,
@@ -177,16 +186,14 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     # API
 
+    @checked
     def add(self, *rules: FaultRule) -> AddedRules:
         """Add fault rules for the API's HTTP clients; the cluster's components are not affected.
 
         Raises ValueError, and adds none, for a name that is taken or an invalid label selector.
         A filter that can match nothing gets a warning.
         """
-        for each in (rule for rule in rules if not isinstance(rule, FaultRule)):
-            raise TypeError(
-                f"a rule must be a FaultRule, such as FaultRule('lose-answer'), not {each!r}"
-            )
+        self._check_running()
         return AddedRules(self._api, self._api.add(*rules))
 
     @property
@@ -196,6 +203,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     # Verbs by name
 
+    @checked
     def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
         """Inject or heal a fault by the name of a chaos action, such as "kill" or "heal".
 
@@ -227,6 +235,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     # State
 
+    @checked
     def is_up(self, machine: str) -> bool:
         """Test whether ``master/NUMBER`` or ``node/NAME`` exists and runs."""
         found = self.machines.get(machine)
@@ -242,6 +251,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         """The active network partitions, each as the groups of targets that it separates."""
         return tuple(h.groups for h in self.active if isinstance(h.fault, kinds.Partition))
 
+    @checked
     def between(self, one: str, other: str) -> tuple[float, float]:
         """Return the injected loss probability and mean delay (seconds) from ``one`` to ``other``.
 

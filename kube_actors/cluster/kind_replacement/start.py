@@ -61,7 +61,7 @@ async def prepare_for_tests(cluster: Cluster) -> None:
     """
     await wait_for_defaults(cluster)
     runtimes = {node.runtime for node in cluster.config.nodes}
-    is_temporary = cluster.config.data_dir is None and cluster._engine is None
+    is_temporary = not cluster._plan.is_durable
     gets_pod = all(map(cluster.config.runs_controller, ("deployment", "replicaset")))
     if is_temporary and gets_pod and runtimes and runtimes <= {"process", "simulated"}:
         await cluster.client.apply(_PLACEHOLDER)

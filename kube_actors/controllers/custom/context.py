@@ -20,12 +20,14 @@ from kube_actors.controllers.loop import (
     owners_of,
     reference_to,
 )
+from kube_actors.serialization import checked
 
 T = TypeVar("T")
 
 OWNER_INDEX = "owner"
 
 
+@checked
 @frozen(kw_only=True)
 class Result:
     """The state that a reconcile function wants for one object.
@@ -121,6 +123,7 @@ class Context:
     def get(self, kind: str, name: str, namespace: str | None = None) -> Object | None: ...
     @overload
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T | None: ...
+    @checked
     def get(self, kind: str | type, name: str, namespace: str | None = None) -> Any:
         """Return one cached object, or None. ``namespace`` defaults to the reconciled object's."""
         key = self._find(kind)
@@ -132,6 +135,7 @@ class Context:
     def list(self, kind: str, namespace: str | None = None) -> Sequence[Object]: ...
     @overload
     def list(self, kind: type[T], namespace: str | None = None) -> Sequence[T]: ...
+    @checked
     def list(self, kind: str | type, namespace: str | None = None) -> Sequence[Any]:
         """Return the cached objects of a kind, in all namespaces unless one is given."""
         records = self._view.values(self._find(kind))
@@ -145,12 +149,14 @@ class Context:
     def owned(self, kind: str) -> Sequence[Object]: ...
     @overload
     def owned(self, kind: type[T]) -> Sequence[T]: ...
+    @checked
     def owned(self, kind: str | type) -> Sequence[Any]:
         """Return the cached objects of a kind whose controlling owner is the reconciled object."""
         key = self._find(kind)
         records = self._children(key) if self._owned is None else self._owned[key]
         return [self._decoded(kind, record) for record in records]
 
+    @checked
     def event(
         self, reason: str, message: str, type: Literal["Normal", "Warning"] = "Normal"
     ) -> None:

@@ -10,7 +10,7 @@ import anyio
 import attrs
 import orjson
 
-from kube_actors._base.callbacks import USER_ERRORS, check_function
+from kube_actors._base.callbacks import USER_ERRORS, check_function, plain_result
 from kube_actors.actor import ActorError, Metrics
 from kube_actors.api import Kind, Object, StatusError, UnknownKind, names
 from kube_actors.api.resource_classes import from_invalid_object, from_object, resource_name
@@ -24,6 +24,7 @@ from kube_actors.controllers.custom.writes import (
     set_finalizers,
     set_status,
 )
+from kube_actors.serialization import checked
 
 logger = logging.getLogger(__name__)
 
@@ -40,6 +41,7 @@ _QUIET_FAILURES = ("Conflict", "ReconcileError")
 """A conflict only means a stale cache, and an exception is logged where it is caught."""
 
 
+@checked
 @attrs.frozen(init=False)
 class CustomController:
     """A controller of your own: a reconcile function, and the kinds that it watches and owns.
@@ -114,8 +116,32 @@ class CustomController:
         predicate: UpdatePredicate | None = None,
         blocking: bool = False,
     ) -> None: ...
-    def __init__(self, name: str, kind: str | type, reconcile: Any, **options: Any) -> None:
-        self.__attrs_init__(name, kind, reconcile, **options)
+    def __init__(
+        self,
+        name: str,
+        kind: str | type,
+        reconcile: Reconcile[Any],
+        *,
+        owns: Sequence[str | type] = (),
+        watches: Mapping[Any, MapToKeys | None] | None = None,
+        finalize: Reconcile[Any] | None = None,
+        namespace: str | None = None,
+        workers: int = 2,
+        predicate: UpdatePredicate | None = None,
+        blocking: bool = False,
+    ) -> None:
+        self.__attrs_init__(
+            name,
+            kind,
+            reconcile,
+            owns=owns,
+            watches={} if watches is None else watches,
+            finalize=finalize,
+            namespace=namespace,
+            workers=workers,
+            predicate=predicate,
+            blocking=blocking,
+        )
 
     def __attrs_post_init__(self) -> None:
         if not isinstance(self.name, str) or names.dns1123_label(self.name):
@@ -142,6 +168,7 @@ class CustomController:
         """The finalizer that the controller puts on its objects if it has ``finalize``."""
         return f"kube-actors.dev/{self.name}"
 
+    @checked
     async def run(self, client: Client, *, election: ElectionTimes | bool = True) -> None:
         """Run the controller until cancelled. It first waits until all its kinds are served.
 
@@ -236,7 +263,7 @@ class _Adapter:
         if (old.uid, old.deleting, had) != (new.uid, new.deleting, has):
             return True
         try:
-            return bool(custom.predicate(*objects))
+            return bool(plain_result("predicate", custom.predicate(*objects)))
         except USER_ERRORS:
             logger.exception("controller %s: its predicate raised on %s", custom.name, new.name)
             return True

@@ -40,6 +40,7 @@ from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults, recov
 from kube_actors.lab.randomized.variants import Branch, draw_variant
 from kube_actors.lab.stepper import Trace
 from kube_actors.lab.untimed import Subject
+from kube_actors.serialization import checked_as
 
 _FIRST_SEEDS: Final = 24
 """The seeds of the first round, which has no variants."""
@@ -104,17 +105,18 @@ class Summary:
     unchecked: tuple[str, ...] = ()
 
 
+@checked_as(LabError)
 def run_seeds(
     protocol: Protocol,
     seeds: Sequence[int],
     setup: Setup | None = None,
     *,
     schedule: Schedule | None = None,
-    faults: Collection[str] = (),
+    faults: str | Collection[str] = (),
     jobs: int = 1,
     on_seed: Callable[[Summary], None] = lambda summary: None,
     expired: Callable[[], bool] = lambda: False,
-    vary: Collection[str] | None = None,
+    vary: str | Collection[str] | None = None,
     seek_new: bool = True,
     on_violation: Callable[[int, Violation], None] = lambda seed, violation: None,
     shrink_s: float = SHRINK_S,
@@ -143,6 +145,7 @@ def run_seeds(
     """
     if vary is None:
         vary = () if setup else SIZES
+    faults, vary = (each.split() if isinstance(each, str) else each for each in (faults, vary))
     campaign = _Campaign(protocol, setup or Setup(), schedule, faults, vary, seeds)
     summary = campaign.summary
     failures: list[tuple[_Task, _Result]] = []

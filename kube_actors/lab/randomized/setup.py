@@ -7,6 +7,7 @@ from typing import Final
 from attrs import frozen
 
 from kube_actors.consensus import LabError
+from kube_actors.serialization import checked_as
 
 ROUTES: Final = ("random", "nearest", "leader")
 NODES_MAX: Final = 64
@@ -17,6 +18,7 @@ def _long_tailed(random: Random, *_: int) -> float:
     return random.uniform(0.001, 0.1 if random.random() < 0.1 else 0.01)
 
 
+@checked_as(LabError)
 @frozen
 class Setup:
     """Everything about a run but its protocol, seed and faults. The defaults suit finding bugs.

@@ -20,6 +20,7 @@ from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.node.images.interpreter import PYTHON, python_environment
+from kube_actors.serialization import checked
 
 if TYPE_CHECKING:
     from kube_actors.node.images.stock import Server
@@ -33,6 +34,7 @@ while :; do read -r _ <&3; done
 """
 
 
+@checked
 @frozen
 class Image:
     """The program that an image runs, with its default arguments and environment.

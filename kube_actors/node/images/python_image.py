@@ -9,8 +9,10 @@ from attrs import frozen
 
 from kube_actors.node.images.catalogue import Image
 from kube_actors.node.images.interpreter import PYTHON, python_environment, script_directories
+from kube_actors.serialization import checked
 
 
+@checked
 @frozen(init=False)
 class PythonImage(Image):
     """An image that runs an unmodified Python program, on virtual time or as a real process.

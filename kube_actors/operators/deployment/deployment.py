@@ -1,7 +1,7 @@
 """Finds the operator's workload in rendered manifests, and adapts them to run it outside a pod."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from copy import deepcopy
 from pathlib import Path
 from typing import Any
@@ -17,6 +17,7 @@ from kube_actors.operators.deployment.rendering import find_chart, in_install_or
 from kube_actors.operators.deployment.volumes import move_shared_tmp
 from kube_actors.operators.deployment.webhooks import drop_foreign_webhooks
 from kube_actors.operators.runners import given_arguments
+from kube_actors.serialization import checked
 
 _WORKLOADS = ("Deployment", "StatefulSet")
 _SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
@@ -63,8 +64,9 @@ class Deployment:
         return f"{self.namespace}/{self.pod['spec']['serviceAccountName']}" if self.pod else ""
 
 
+@checked
 def read_deployment(
-    source: Any,
+    source: str | Path | Object | Iterable[Any],
     *,
     name: str = "",
     namespace: str = "",

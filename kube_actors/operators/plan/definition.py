@@ -1,6 +1,6 @@
 """The definition of an operator test: the operator, its user's steps and the expected outcome."""
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
@@ -9,6 +9,7 @@ from typing import Any
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.campaign import read_checks, suggestion
+from kube_actors.client import Client
 from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
@@ -17,7 +18,7 @@ from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
 from kube_actors.operators.runners import Operator, as_command, at_date, given_arguments
 from kube_actors.operators.stand_ins import read_script
-from kube_actors.serialization import read_document
+from kube_actors.serialization import checked_as, read_document
 
 
 class InvalidTest(ValueError):
@@ -40,6 +41,7 @@ class ImageUnusable(StepRejected):
     """A pod's real image cannot be had or started, which says nothing about the operator."""
 
 
+@checked_as(InvalidTest)
 class OperatorTest:
     """An operator, the steps that its user takes, and what must hold as a result.
 
@@ -87,12 +89,12 @@ class OperatorTest:
         operator: Operator,
         *,
         setup: Any = (),
-        steps: Sequence[Any] = (),
+        steps: str | Path | Object | Callable[[Client], Awaitable[object]] | Iterable[Any] = (),
         expect: Any = (),
         always: Any = (),
-        faults: Iterable[str] = tuple(FAULTS),
-        without: Iterable[str] = (),
-        ignore: Iterable[str] = (),
+        faults: str | Iterable[str] = tuple(FAULTS),
+        without: str | Iterable[str] = (),
+        ignore: str | Iterable[str] = (),
         masters: int = 1,
         nodes: int = 1,
         account: str = "",

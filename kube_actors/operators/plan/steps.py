@@ -12,15 +12,17 @@ from attrs import evolve, field, frozen
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.patches import merge_patch
-from kube_actors.client import Client, objects_of, parse_condition
+from kube_actors.client import Client, objects_of, parse_condition, split_target
 from kube_actors.serialization import Document, InputError, parse_duration, read_documents, shown
 
 SCENARIO_FORMAT = 2
 _FIELDS = {1: ("format", "steps"), 2: ("format", "date", "steps")}
 _YEARS = range(2000, 2100)
 """The certificates of a test are valid in these."""
-_DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
-_WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
+_DELETE = re.compile(r"delete (\S+/\S+)(?: -n (\S+))?")
+_WAIT_FOR = re.compile(
+    r"wait (\S+/\S+|\S+\]) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?"
+)
 _WAIT_MAX_S = 7 * 86400
 
 
@@ -59,6 +61,9 @@ def parse_steps(values: Iterable[Any]) -> list[Step]:
 
 def parse_entry(entry: Any) -> Step:
     """Convert an item of a scenario file's ``steps``. Raises ValueError or StatusError."""
+    if isinstance(entry, dict) and set(entry) in ({"delete"}, {"wait"}):
+        ((verb, words),) = entry.items()
+        entry = f"{verb} {words}" if isinstance(words, str | int | float) else entry
     if isinstance(entry, str) and entry.split()[:1] in (["delete"], ["wait"]) and " " in entry:
         step = _parse_step(" ".join(entry.split()))
         if step.awaited:
@@ -136,15 +141,23 @@ def _parse_step(value: Any) -> Step:
     """Convert a function or a ``delete`` or ``wait`` command to a step; apply anything else."""
     if isinstance(value, Step):
         return value
+    if isinstance(value, dict) and set(value) in ({"delete"}, {"wait"}):
+        return parse_entry(value)
     if callable(value):
         return Step(getattr(value, "__name__", "a function"), done=value)
     if isinstance(value, str) and value.startswith("delete "):
-        if not (match := _DELETE.fullmatch(value)):
-            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {value!r}")
-        return Step(value, deleted=(match[1], match[2], match[3]))
+        return _delete_step(value)
     if isinstance(value, str) and value.partition(" ")[0] == "wait" and not Path(value).exists():
         return _wait_step(" ".join(value.split()))
     return apply_step(value)
+
+
+def _delete_step(text: str) -> Step:
+    if match := _DELETE.fullmatch(text):
+        kind, namespace, name, labels = split_target(match[1])
+        if name and not labels:
+            return Step(text, deleted=(kind, name, namespace or match[2]))
+    raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {text!r}")
 
 
 def _wait_step(text: str) -> Step:

@@ -12,7 +12,7 @@ import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
-from kube_actors.client import ApiRequest, Client, parse_condition
+from kube_actors.client import ApiRequest, Client, apply_all, parse_condition, split_target
 from kube_actors.host import real_time_only
 from kube_actors.operators.plan import (
     InvalidTest,
@@ -122,8 +122,9 @@ class User:
         namespace = namespace or self._test.namespace
         pulled_s = self._observer.pulled_s
         try:
-            if "*" in target:
-                word, _, name = target.rpartition("/")
+            word, own, name, labels = split_target(target)
+            namespace = own or namespace
+            if "*" in name and not labels:
                 pattern = _key((await self._client.discover()).find(word), name, namespace)
                 with anyio.fail_after(timeout_s):
                     await self._wait_for_any(pattern, condition)
@@ -214,7 +215,7 @@ class User:
         if has_custom_group(obj):
             await self._await_definition(obj)
         obj = await self._with_owner_uids(obj, self._test.namespace)
-        apply = partial(self._client.apply, obj, namespace=self._test.namespace)
+        apply = partial(apply_all, self._client, obj, self._test.namespace)
         (stored,) = await self._retrying(apply)
         kind = await self._client.kind_of(obj)
         key = _key(kind, stored["metadata"]["name"], stored["metadata"].get("namespace"))

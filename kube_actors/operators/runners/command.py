@@ -30,6 +30,7 @@ from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
 from kube_actors.operators.runners.sandbox import has_sandbox
+from kube_actors.serialization import checked
 from kube_actors.simulation.files import copy_sources
 
 _STACK_FRAME = re.compile(
@@ -41,6 +42,7 @@ _IDLE_SHARE = 0.25
 """An operator is not busy if this much of the time since the last look at it was skipped."""
 
 
+@checked
 class Command:
     """An operator in any language that runs as a child process.
 

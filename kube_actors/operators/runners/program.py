@@ -29,6 +29,7 @@ from kube_actors.operators.runners.protocol import (
     given_arguments,
 )
 from kube_actors.operators.runners.sandbox import has_sandbox, shared_directory
+from kube_actors.serialization import checked
 from kube_actors.simulation import determinism
 from kube_actors.simulation.files import HostView
 from kube_actors.simulation.in_process import epoch_of, host_guests
@@ -54,6 +55,7 @@ _POD_ENV = {
 }
 
 
+@checked
 class Program:
     """A Python operator that runs on virtual time, so that the seed decides the whole run.
 

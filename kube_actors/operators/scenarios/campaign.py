@@ -49,6 +49,7 @@ from kube_actors.operators.search import (
     run_once,
     search,
 )
+from kube_actors.serialization import checked_as
 
 TIME_S = 300.0
 _SHARES, _COMMAND_SHARES = (1, 2), (4, 10)
@@ -72,11 +73,12 @@ def _all_scenarios(test: OperatorTest, own: Record, mask: Mask) -> list[Scenario
     return [*generate(test, own.end), *drift_scenarios(test, own, mask.names)]
 
 
+@checked_as(InvalidTest)
 def search_scenarios(
     test: OperatorTest,
     *,
     scenarios: str | Iterable[str] = (),
-    inject: Iterable[str | InjectionPoint] = (),
+    inject: str | Iterable[str | InjectionPoint] = (),
     with_faults: bool = True,
     time_s: float = TIME_S,
     budget: int = 1000,

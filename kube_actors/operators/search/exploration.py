@@ -30,6 +30,7 @@ from kube_actors.operators.search.acceptance import conclude, count_new, read_ac
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.search.confirmation import Attempt, Outcome
+from kube_actors.serialization import checked_as
 
 _RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
 _FORKS_PER_CORE = 2
@@ -40,12 +41,13 @@ Progress = Callable[[Verdict, int], None]
 
 
 @accepts_old_keywords
+@checked_as(InvalidTest)
 def search(
     test: OperatorTest,
     *,
     seeds: Iterable[int] = (),
     explore: bool | Iterable[int] = False,
-    inject: Iterable[str | InjectionPoint] = (),
+    inject: str | Iterable[str | InjectionPoint] = (),
     budget: int = 1000,
     findings_max: int = 5,
     jobs: int | None = 1,

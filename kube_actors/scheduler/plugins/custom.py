@@ -15,6 +15,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.scheduler.cache import FilterFailure, NodeState
 from kube_actors.scheduler.pods import PodInfo
+from kube_actors.serialization import checked
 
 logger = logging.getLogger(__name__)
 
@@ -75,6 +76,7 @@ class NodeView:
         return [NodeView(state, self._objects) for state in self._objects.node_states()]
 
 
+@checked
 @frozen
 class SchedulerPlugin:
     """A scheduler plugin of your own. Its functions take a Pod (a dict) and a ``NodeView``.

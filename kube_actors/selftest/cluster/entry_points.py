@@ -22,7 +22,7 @@ class ClusterEntryPoints:
 
     async def answer(self, actor: Actor, verb: str, body: object) -> Response:
         """Call the cluster's debug API below HTTP, for which a simulation has no socket."""
-        return await self.cluster._debug(f"store/{verb}", body)
+        return await self.cluster._current_run("debug").debug(f"store/{verb}", body)
 
     async def rebuild(self, actor: Actor, place: int) -> None:
         """Call ``Cluster.rebuild_store``."""

@@ -124,7 +124,9 @@ def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
         patch.setattr("kube_actors.node.pods.worker.GRACE_S_MIN", 0.0)
         for kind in ("pods", "networkpolicies", "services"):
             real_cluster.run(site.client.delete_collection, kind, site.namespace, grace_period_s=0)
-        site.comes(lambda: list(real_cluster.cluster._files.glob("nodes/*/pods/*")), [])
+        site.comes(
+            lambda: list(real_cluster.cluster._run.resources.files.glob("nodes/*/pods/*")), []
+        )
 
 
 @contextmanager

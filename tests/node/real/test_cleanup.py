@@ -42,7 +42,7 @@ def stock(site: Site) -> dict[str, int]:
             found.update(processes=1)
             found.update(descriptors=each.num_fds())
             found.update(mounts=Path(f"/proc/{each.pid}/mounts").read_text().count("/pods/"))
-    found.update("files" for _ in cluster._files.glob("nodes/*/pods/*"))
+    found.update("files" for _ in cluster._run.resources.files.glob("nodes/*/pods/*"))
     found.update(
         "cgroups" for top in find_parents() for _ in top.glob(f"kube-actors.{os.getpid()}.*")
     )

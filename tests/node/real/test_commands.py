@@ -76,7 +76,9 @@ def test_a_command_ends_with_a_client_that_leaves_as_it_begins(site: Site) -> No
 
     site.cluster.run(leave)
     site.comes(lambda: site.exec("a", SLEEPERS), "")
-    site.comes(lambda: list(site.cluster.cluster._files.glob("nodes/**/*.command")), [])
+    site.comes(
+        lambda: list(site.cluster.cluster._run.resources.files.glob("nodes/**/*.command")), []
+    )
 
 
 def test_a_commands_orphans_are_reaped_while_it_runs(site: Site) -> None:

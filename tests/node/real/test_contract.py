@@ -84,7 +84,7 @@ def test_it_gives_up_what_it_says_and_so_does_a_command_in_it(site: Site) -> Non
 
 @pytest.mark.only_with("cri")
 def test_an_engine_applies_the_seccomp_profile_cgroup_parent_and_oom_score(site: Site) -> None:
-    (profiles := site.cluster.cluster._files / "nodes/node-1/seccomp").mkdir()
+    (profiles := site.cluster.cluster._run.resources.files / "nodes/node-1/seccomp").mkdir()
     (profiles / "no-mkdir").write_text(
         '{"defaultAction": "SCMP_ACT_ALLOW",'
         ' "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}'
@@ -152,7 +152,9 @@ def test_a_mount_that_is_left_behind_loses_nothing(site: Site, tmp_path: Path) -
     site.wait("pod/a", "delete")
     assert kept.exists()
     if "cri" in site.mode:
-        (left,) = site.cluster.cluster._files.glob(f"nodes/*/pods/{pod['metadata']['uid']}")
+        (left,) = site.cluster.cluster._run.resources.files.glob(
+            f"nodes/*/pods/{pod['metadata']['uid']}"
+        )
         subprocess.run(["umount", left / "volumes/v/a b"], check=True)
         # The kubelet sweeps once more when it sees that the pod is gone, which may be right now.
         remove_tree(left)
@@ -474,7 +476,7 @@ def test_who_writes_more_than_he_may_is_evicted_and_his_files_go(site: Site) -> 
         status = site.wait(f"pod/{name}", "jsonpath={.status.reason}=Evicted")["status"]
         assert said in status["message"]
         assert "DisruptionTarget" not in str(status["conditions"])
-    files = site.cluster.cluster._files
+    files = site.cluster.cluster._run.resources.files
     site.comes(lambda: [e.name for e in files.glob("nodes/*/pods/*")], [within["metadata"]["uid"]])
     assert (site.get("pods", "within")["status"]["phase"], site.events("NotEnforced")) == (
         "Running",

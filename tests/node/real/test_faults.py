@@ -48,7 +48,7 @@ def test_isolated_node_takes_the_api_from_its_pods(site: Site) -> None:
     site.running("caller", loop, "", "nodeName: node-1")
 
     def latest() -> list[str]:
-        logs = site.cluster.cluster._files.glob("nodes/node-1/pods/*/logs/**/*.log")
+        logs = site.cluster.cluster._run.resources.files.glob("nodes/node-1/pods/*/logs/**/*.log")
         return "".join(log.read_text() for log in logs).split()[-1:]
 
     site.comes(latest, ["reached"])
@@ -84,7 +84,7 @@ def test_skewed_pod_reads_another_time_until_it_is_healed(site: Site, target: st
     site.running("watch", report, "", "nodeName: node-1")
 
     def days_ahead() -> list[int]:
-        logs = site.cluster.cluster._files.glob("nodes/node-1/pods/*/logs/**/*.log")
+        logs = site.cluster.cluster._run.resources.files.glob("nodes/node-1/pods/*/logs/**/*.log")
         times = [re.findall(r"now (\d+)\n", log.read_text())[-1:] for log in logs]
         return sorted({round((int(last[0]) - time.time()) / 86400) for last in times if last} - {0})
 
@@ -159,7 +159,7 @@ def loop_devices(site: Site) -> int:
             return ""
 
     files = map(backing_file, Path("/sys/block").glob("loop*/loop/backing_file"))
-    return sum(site.cluster.cluster._files.name in name for name in files)
+    return sum(site.cluster.cluster._run.resources.files.name in name for name in files)
 
 
 def test_disk_volume_loses_unsynced_writes_at_a_power_cut_and_fills_up(site: Site) -> None:
@@ -169,7 +169,9 @@ def test_disk_volume_loses_unsynced_writes_at_a_power_cut_and_fills_up(site: Sit
     claim_disk(site)
     node = site.running("db", "exec sleep 999", MOUNT, VOLUME)["spec"]["nodeName"]
     assert loop_devices(site) == 1
-    assert str(site.cluster.cluster._files) not in Path("/proc/self/mounts").read_text()
+    assert (
+        str(site.cluster.cluster._run.resources.files) not in Path("/proc/self/mounts").read_text()
+    )
     site.exec("db", "cd /data; echo synced | dd of=a conv=fsync; echo unsynced > b")
     site.cluster.chaos("kill", f"node/{node}")
     site.comes(partial(loop_devices, site), 0)

@@ -174,7 +174,7 @@ def test_an_entry_builds_on_a_stock_server_and_reaches_a_scripted_pod(site: Site
     volumes = "volumes: [{name: v, hostPath: {path: /.kube-actors/node/v, type: Directory}}]"
     ip = start(site, "own", container, "tcpSocket: {port: 7000}", volumes)
     assert run(site, "own", "touch file; ls") == "file v"
-    assert (site.cluster.cluster._files / "nodes/node-1/host/v").is_dir()
+    assert (site.cluster.cluster._run.resources.files / "nodes/node-1/host/v").is_dir()
     other = start(site, "other", "image: scripted, args: ['81', '82']", "httpGet: {port: 81}")
     assert (
         run(site, "own", f"id -un; pwd; redis-cli -h {ip} -p 7000 ping") == "redis /home/own PONG"

@@ -17,6 +17,7 @@ from kube_actors.node.runtimes.programs.asgi import AsgiApp, AsgiServer, HttpSer
 from kube_actors.node.runtimes.programs.freezer import Freezer
 from kube_actors.node.runtimes.programs.http import HttpClient
 from kube_actors.node.runtimes.programs.sockets import Sockets, UdpSocket, check_port
+from kube_actors.serialization import checked
 from kube_actors.simulation import network
 from kube_actors.simulation.files import Files
 
@@ -99,6 +100,7 @@ class Container:
         self._handles_stop = True
         await self._stopping.wait()
 
+    @checked
     async def serve(self, app: AsgiApp, port: int = ANY_PORT) -> None:
         """Serve an ASGI app until SIGTERM, then finish the requests in progress and return.
 
@@ -122,6 +124,7 @@ class Container:
             await self._accept_until_stop(port, listener, server.serve, tasks)
             server.drain()
 
+    @checked
     async def serve_tcp(
         self, handler: Callable[[ByteStream], Awaitable[object]], port: int
     ) -> None:
@@ -150,6 +153,7 @@ class Container:
         async with anyio.create_task_group() as tasks:
             await self._accept_until_stop(port, listener, handle, tasks)
 
+    @checked
     async def connect_tcp(self, host: str, port: int) -> ByteStream:
         """Connect to a Service or pod, by name or IP address, and return an anyio byte stream.
 
@@ -159,11 +163,13 @@ class Container:
         check_port(port)
         return await self._network().connect(host, port)
 
+    @checked
     def udp_socket(self, port: int = 0) -> UdpSocket:
         """Open a UDP socket on a port, by default on a free one. Raises OSError if it is in use."""
         check_port(port)
         return UdpSocket(self._network(), port)
 
+    @checked
     def resolve(self, host: str) -> list[str]:
         """Return a name's IP addresses, such as a headless Service's. Raises OSError."""
         return self._network().host.resolve(host)

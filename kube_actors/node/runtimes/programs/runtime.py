@@ -379,7 +379,7 @@ class ProgramRuntime(SimulatedRuntime):
                 self._programs.apiservers,
                 user=f"system:serviceaccount:{namespace}:{account}",
                 groups=(*groups, "system:authenticated"),
-            ),
+            ).logging_warnings(),
             random=Random(actor.random.getrandbits(64)),
             write_log=partial(self._write_log, run),
             sockets=sockets,

@@ -1,0 +1,178 @@
+"""The nodes of a cluster: each one's runtime and capacity."""
+
+import os
+from collections.abc import Mapping, Sequence
+from importlib.util import find_spec
+from typing import Any, Literal, get_args
+
+import attrs
+
+from kube_actors._base.frozen import frozen
+from kube_actors.api import is_quantity, names, parse_quantity
+from kube_actors.cluster.config.validators import (
+    InvalidConfig,
+    check_argument,
+    is_a,
+    maps_texts,
+)
+from kube_actors.host import runs_processes
+from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
+from kube_actors.node.images import IMAGE_RUNTIMES
+from kube_actors.node.runtimes.process import oci_program
+from kube_actors.serialization import checked_as
+
+NODES_MAX = 1_000_000
+"""A larger count is a mistake, which would fill the memory before anything could report it."""
+RuntimeName = Literal["process", "simulated", "oci", "runc", "crun", "cri"]
+Isolation = Literal["auto", "none"]
+RUNTIMES: tuple[str, ...] = get_args(RuntimeName)
+ISOLATIONS: tuple[str, ...] = get_args(Isolation)
+CRI_SOCKET = "/run/containerd/containerd.sock"
+
+
+def _node_name(_: object, attribute: "attrs.Attribute[Any]", name: str) -> None:
+    is_valid = not name or not names.dns1123_subdomain(name)
+    check_argument(is_valid, attribute.name, "a lower-case DNS name such as 'big-1'", name)
+    # It is also the value of the label kubernetes.io/hostname.
+    check_argument(not names.label_value(name), attribute.name, "at most 63 characters", name)
+
+
+def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    check_argument(
+        is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value
+    )
+    check_argument(parse_quantity(value).value() >= 0, attribute.name, "0 or more", value)
+
+
+def _not_negative(_: object, attribute: "attrs.Attribute[Any]", value: int) -> None:
+    check_argument(value >= 0, attribute.name, "0 or more", value)
+
+
+def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    check_argument(
+        isinstance(value, str), attribute.name, "a string such as 'nodefs.available<1Gi'", value
+    )
+    try:
+        read_thresholds(value)
+    except ValueError as error:
+        raise InvalidConfig(f"{attribute.name}: {error}") from None
+
+
+def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    check_argument(maps_texts(value, str), attribute.name, "a dict of strings", value)
+    for key, text in value.items():
+        if problems := [*names.qualified_name(key), *names.label_value(text)]:
+            raise InvalidConfig(f"labels: {key}={text!r} is not a valid label: {problems[0]}")
+
+
+def _cpu(spec: "NodeSpec") -> str:
+    return "4" if spec.runtime == "simulated" else str(os.cpu_count() or 1)
+
+
+def _memory(spec: "NodeSpec") -> str:
+    if spec.runtime == "simulated" or not runs_processes():
+        return "8Gi"
+    return f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20}Mi"
+
+
+@checked_as(InvalidConfig)
+@frozen
+class NodeSpec:
+    """The runtime and capacity of one node. Amounts are Kubernetes quantities.
+
+    Args:
+        runtime: "process", "simulated", "runc", "crun", "oci" (whichever of those two is installed)
+            or "cri".
+        name: The node's name; ``node-N`` by default.
+        labels: The node's labels.
+        cpu: CPU capacity. Defaults to the host's, or 4 on a simulated node.
+        memory: Memory capacity. Defaults to the host's, or 8Gi on a simulated node. Pods are
+            evicted when together they use more.
+        pods: Maximum number of pods.
+        script: How the containers of a simulated node behave. Pod annotations override it.
+        isolation: For real processes: "auto" gives containers their own mounts where the kernel
+            allows it, "none" never does.
+        image_scripts: Like ``script``, per image name (with or without a tag).
+        cri_socket: The socket of the "cri" runtime.
+        eviction_hard: Hard eviction thresholds for the host's disk and PIDs, as in the kubelet
+            flag: "nodefs.available<10%,…". None by default.
+        eviction_soft: Thresholds that evict only after their grace period.
+        eviction_soft_grace_period: Those grace periods: "nodefs.available=1m30s,…".
+        eviction_max_pod_grace_period: Most seconds a pod gets to terminate in a soft eviction.
+    """
+
+    runtime: RuntimeName = "process"
+    name: str = attrs.field(default="", validator=[is_a("a string", str), _node_name])
+    labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
+    cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
+    memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
+    pods: int = attrs.field(default=110, validator=[is_a("a number of pods", int), _not_negative])
+    script: Script | None = None
+    isolation: Isolation = "auto"
+    image_scripts: Mapping[str, Script] = attrs.field(
+        factory=dict, validator=is_a("a dict of image names and their Scripts", dict)
+    )
+    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=is_a("a path as a string", str))
+    eviction_hard: str = attrs.field(default="", validator=_thresholds)
+    eviction_soft: str = attrs.field(default="", validator=_thresholds)
+    eviction_soft_grace_period: str = attrs.field(default="", validator=is_a("a string", str))
+    eviction_max_pod_grace_period: int = attrs.field(default=0, validator=is_a("seconds", int))
+
+    def thresholds(self) -> tuple[Threshold, ...]:
+        """Return the eviction thresholds, hard ones first; raises InvalidConfig."""
+        periods, pod_grace_s = self.eviction_soft_grace_period, self.eviction_max_pod_grace_period
+        check_argument(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
+        try:
+            soft = read_soft_thresholds(self.eviction_soft, periods, pod_grace_s)
+        except ValueError as error:
+            raise InvalidConfig(f"eviction_soft_grace_period: {error}") from None
+        return read_thresholds(self.eviction_hard) + soft
+
+    def check_machine(self) -> None:
+        """Raise InvalidConfig if the host lacks something that the runtime needs."""
+        if self.runtime != "simulated" and not runs_processes():
+            raise InvalidConfig(
+                f"the runtime {self.runtime} needs Linux: on macOS and Windows use "
+                'runtime="simulated" (--runtime simulated)'
+            )
+        if self.thresholds() and self.runtime == "simulated":
+            raise InvalidConfig(
+                "eviction thresholds need a real runtime: a simulated node has no disk and no "
+                "processes"
+            )
+        has_images = self.runtime in IMAGE_RUNTIMES
+        if has_images and self.isolation == "none":
+            raise InvalidConfig(f"{self.runtime} runs images in namespaces: leave isolation auto")
+        if has_images and oci_program(self.runtime) is None:
+            wanted = self.runtime.replace("oci", "runc or crun")
+            raise InvalidConfig(
+                f"the runtime {self.runtime} needs {wanted}: see `kube-actors doctor`"
+            )
+        if self.runtime == "cri" and find_spec("h2") is None:
+            raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
+        if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
+            raise InvalidConfig(
+                f"{self.cri_socket} is not a socket this user can write to: is containerd running?"
+            )
+
+
+def node_specs(
+    nodes: int | Sequence[NodeSpec], runtime: RuntimeName, isolation: Isolation = "auto"
+) -> tuple[NodeSpec, ...]:
+    """Turn a node count or a list of node specifications into a tuple of named nodes.
+
+    Unnamed nodes become ``node-1``, ``node-2`` and so on. ``runtime`` and ``isolation`` apply only
+    if a count is given.
+    """
+    if isinstance(nodes, int):
+        if nodes < 0:
+            raise InvalidConfig(f"a cluster must have 0 or more nodes, not {nodes}")
+        if nodes > NODES_MAX:
+            raise InvalidConfig(f"a cluster can have at most {NODES_MAX:,} nodes, not {nodes:,}")
+        nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
+    right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
+    check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)
+    return tuple(
+        attrs.evolve(node, name=node.name or f"node-{number}")
+        for number, node in enumerate(nodes, 1)
+    )

@@ -1,0 +1,241 @@
+"""The decorators that check each call's arguments."""
+
+import inspect
+import os
+import reprlib
+import sys
+import warnings
+from collections import ChainMap, defaultdict
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import timedelta
+from functools import cached_property, partial, wraps
+from types import NoneType
+from typing import Any, Final, ForwardRef, NamedTuple, TypeVar, cast, get_args
+
+from kube_actors._base.near_miss import did_you_mean
+from kube_actors.serialization.arguments.fitting import (
+    Fit,
+    Unresolved,
+    alternatives,
+    fit,
+    remedy,
+    words,
+)
+from kube_actors.serialization.units import seconds_of, unit_of
+
+F = TypeVar("F", bound=Callable[..., Any])
+_SIGNED: Final = ("seed", "skew_s", "offset_s")
+_SECONDS: Final = "seconds, or a duration such as '5m'"
+_SHORT: Final = reprlib.Repr()
+_SHORT.maxstring = _SHORT.maxother = 80
+
+
+class BadArgument(TypeError, ValueError):
+    """An argument has a wrong type or an impossible value; the message names it."""
+
+
+class _Problem(NamedTuple):
+    name: str
+    text: str
+    is_fatal: bool
+
+
+def checked(function: F) -> F:
+    """Check the arguments of a function, or of a class's constructor. It raises BadArgument."""
+    return checked_as(BadArgument)(function)
+
+
+def checked_as(error: Callable[[str], Exception]) -> Callable[[F], F]:
+    """Return a decorator like ``checked``, which raises ``error``."""
+
+    def decorate(target: F) -> F:
+        if isinstance(target, type):
+            init = _function(cast("Any", target).__init__, error, is_harmless=True)
+            type.__setattr__(target, "__init__", init)
+            return target
+        is_async = inspect.iscoroutinefunction(target)
+        return cast("F", (_coroutine if is_async else _function)(target, error))
+
+    return decorate
+
+
+def _function(
+    function: Callable[..., Any], error: Callable[[str], Exception], *, is_harmless: bool = False
+) -> Any:
+    """A method's own error for an argument is the more specific one, so it gets its turn.
+
+    Only one that ``is_harmless``, as a constructor is, runs with a value that cannot work. A
+    function may run for long, so its warnings come first.
+    """
+    signature, is_method = _Signature(function), function.__code__.co_varnames[:1] == ("self",)
+
+    @wraps(function)
+    def call(*args: Any, **keywords: Any) -> Any:
+        if signature.is_plain(args, keywords):
+            return function(*args, **keywords)
+        args, problems = signature.read(args, keywords)
+        if not (is_method or is_harmless):
+            _report(problems, error)
+            return function(*args, **keywords)
+        if not is_harmless:
+            _refuse(problems, error)
+        try:
+            result = function(*args, **keywords)
+        except Exception as failure:
+            is_own = isinstance(failure, ValueError | TypeError)
+            if not (is_own and any(each.name in str(failure) for each in problems)):
+                _report(problems, error)
+            raise
+        _report(problems, error)
+        return result
+
+    return call
+
+
+def _coroutine(function: Callable[..., Any], error: Callable[[str], Exception]) -> Any:
+    signature = _Signature(function)
+
+    @wraps(function)
+    async def call(*args: Any, **keywords: Any) -> Any:
+        if not signature.is_plain(args, keywords):
+            args, problems = signature.read(args, keywords)
+            _report(problems, error)
+        return await function(*args, **keywords)
+
+    return call
+
+
+def _refuse(problems: list[_Problem], error: Callable[[str], Exception]) -> None:
+    for problem in (each for each in problems if each.is_fatal):
+        raise error(problem.text) from None
+
+
+def _report(problems: list[_Problem], error: Callable[[str], Exception]) -> None:
+    _refuse(problems, error)
+    for problem in problems:
+        warn_caller(problem.text)
+
+
+class _Parameter:
+    def __init__(self, parameter: inspect.Parameter, annotation: Any) -> None:
+        self.name, self.default, self.annotation = parameter.name, parameter.default, annotation
+        self._kinds = kinds = alternatives(annotation)
+        is_number = int in kinds or float in kinds
+        self._is_seconds = is_number and (unit_of(self.name) == "s" or self.name == "seconds")
+        self._is_unsigned = is_number and not self.name.endswith(_SIGNED)
+        plain = {each for each in kinds if isinstance(each, type)} - {int, float}
+        if Any in kinds or any(get_args(each) == (str, Any) for each in kinds):
+            plain.add(dict)
+        self.plain = frozenset(plain)
+        """The classes whose instances need no check: nearly all calls have only such arguments."""
+
+    def read(self, given: Any, problems: list[_Problem]) -> Any:
+        """Return the value to pass on, and add to ``problems`` if it has one."""
+        if type(given) in self.plain or given is self.default:
+            return given
+        value = self._converted(given)
+        fits = fit(value, self.annotation)
+        if fits is Fit.YES:
+            if self._is_unsigned and isinstance(value, int | float) and value < 0:
+                text = f"{self.name} takes 0 or more, not {given!r}"
+                problems.append(_Problem(self.name, text, is_fatal=False))
+            return value
+        if value is None and self.default in ("", 0, ()):
+            return self.default
+        wanted = _SECONDS if self._is_seconds else words(self.annotation)
+        text = f"{self.name} takes {wanted}, not {_SHORT.repr(given)}"
+        # Code that tests for truth has taken these for an argument that is left out.
+        is_empty = type(value) in (NoneType, str, bool, int, tuple, list, dict) and not value
+        is_omitted = is_empty and self.default is not inspect.Parameter.empty
+        is_fatal = fits is Fit.NO and not is_omitted
+        problems.append(_Problem(self.name, text + remedy(value, self.annotation), is_fatal))
+        if inspect.iscoroutine(value):
+            value.close()  # Its "never awaited" would repeat this error.
+        return value
+
+    def _converted(self, value: Any) -> Any:
+        if self._is_seconds and isinstance(value, str | timedelta):
+            with suppress(ValueError):
+                value = seconds_of(value)
+        if self._is_seconds and float not in self._kinds and isinstance(value, float):
+            return int(value) if value.is_integer() else value
+        if str in self._kinds and not fit(value, self.annotation):
+            if isinstance(value, os.PathLike):
+                return os.fspath(value)
+            if self.name.endswith("_version") and type(value) is int and value:
+                return str(value)
+        return value
+
+
+class _Signature:
+    """A function's parameters. They are read at the first call, since most are never called."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self._function = function
+
+    @cached_property
+    def _parameters(self) -> tuple[list[_Parameter], dict[str, _Parameter], list[_Parameter], bool]:
+        """The positional ones, those by name, that of ``*args``, and whether it has ``**``."""
+        found = inspect.signature(self._function).parameters.values()
+        module = vars(sys.modules[inspect.unwrap(self._function).__module__])
+        read = [(each, _Parameter(each, _resolved(each.annotation, module))) for each in found]
+        by_name = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
+        return (
+            [own for each, own in read if each.kind <= each.POSITIONAL_OR_KEYWORD],
+            {each.name: own for each, own in read if each.kind in by_name},
+            [own for each, own in read if each.kind is each.VAR_POSITIONAL],
+            any(each.kind is each.VAR_KEYWORD for each in found),
+        )
+
+    def is_plain(self, args: tuple[Any, ...], keywords: dict[str, Any]) -> bool:
+        """Check quickly for a call in which every argument is of exactly an annotated class."""
+        positional, named, _, _ = self._parameters
+        for value, parameter in zip(args, positional, strict=False):
+            if type(value) not in parameter.plain and parameter.name != "self":
+                return False
+        for name, value in keywords.items():
+            if name not in named or type(value) not in named[name].plain:
+                return False
+        return len(args) <= len(positional)
+
+    def read(
+        self, args: tuple[Any, ...], keywords: dict[str, Any]
+    ) -> tuple[tuple[Any, ...], list[_Problem]]:
+        """Return the arguments to pass on, and their problems. ``keywords`` change in place."""
+        positional, named, rest, takes_any = self._parameters
+        problems: list[_Problem] = []
+        for name, value in keywords.items():
+            if name in named:
+                keywords[name] = named[name].read(value, problems)
+            elif not takes_any:
+                owner = self._function.__qualname__.removesuffix(".__init__")
+                hint = did_you_mean(name, named.keys() - {"self"})
+                raise TypeError(f"{owner}() got an unexpected keyword argument {name!r}{hint}")
+        pairs = zip(args, positional + rest * len(args), strict=False)
+        read = tuple(parameter.read(value, problems) for value, parameter in pairs)
+        return read + args[len(read) :], problems
+
+
+def _resolved(annotation: Any, module: dict[str, Any]) -> Any:
+    """Evaluate an annotation that is written as a string."""
+    if annotation is inspect.Parameter.empty:
+        return Any
+    text = annotation.__forward_arg__ if isinstance(annotation, ForwardRef) else annotation
+    if not isinstance(text, str):
+        return annotation
+    unknown: dict[str, Any] = defaultdict(partial(cast, type, Unresolved))
+    return eval(text, {}, ChainMap(module, vars(sys.modules["builtins"]), unknown))
+
+
+def warn_ignored(name: str, reason: str) -> None:
+    """Warn of an argument without effect. Refusing it would break a program that works."""
+    warn_caller(f"{name} is ignored: {reason}")
+
+
+def warn_caller(text: str) -> None:
+    """Warn at the innermost caller outside this package."""
+    level, frame = 1, inspect.currentframe()
+    while frame and frame.f_back and frame.f_globals.get("__name__", "").startswith("kube_actors."):
+        level, frame = level + 1, frame.f_back
+    warnings.warn(text, RuntimeWarning, stacklevel=level)
