@@ -7,12 +7,15 @@ at an epoch and advances with the running loop, so two systems can have differen
 import asyncio
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from datetime import UTC, datetime
 from functools import lru_cache
 
 import anyio
 import sniffio
+
+from kube_actors._base.worker_threads import OwnWorkersLoop
+from kube_actors.host import real_time
 
 
 def loop_time() -> float:
@@ -25,6 +28,16 @@ def loop_time() -> float:
     if loop is None or sniffio.thread_local.name is not None:
         return anyio.current_time()
     return loop.time()
+
+
+def _is_virtual() -> bool:
+    """Check whether the running event loop has a simulated clock."""
+    loop = asyncio._get_running_loop()
+    if loop is not None and sniffio.thread_local.name != "trio":
+        return isinstance(loop, OwnWorkersLoop)
+    import trio
+
+    return getattr(trio.lowlevel.current_clock(), "rate", None) == 0  # A MockClock.
 
 
 # Each write formats several timestamps, and many writes fall into the same second.
@@ -82,7 +95,14 @@ class Clock:
         return self._epoch_s + now_s - self._started_s
 
     def certificate_time(self) -> float:
-        """Return the Unix time from which a certificate that is issued now is valid."""
+        """Return the Unix time from which a certificate that is issued now is valid.
+
+        TLS peers check by the real time, whatever this clock shows. Virtual time has no such
+        peers, and its runs must not depend on the date.
+        """
+        if not _is_virtual():
+            with suppress(OSError):
+                return real_time()
         return self.now()
 
     def on_step(self, listener: Callable[[], None]) -> AbstractContextManager[None]:
