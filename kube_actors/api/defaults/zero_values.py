@@ -29,6 +29,15 @@ _GATED = {
     "io.k8s.api.resource.v1.DeviceAttribute": ("bools", "ints", "strings", "versions"),
     "io.k8s.api.storage.v1.CSIDriverSpec": ("preventPodSchedulingIfMissing",),
 }
+_NULL_IF_EMPTY = {
+    f"{_CORE}LimitRangeSpec": ("limits",),
+    "io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerStatus": ("currentMetrics",),
+    "io.k8s.api.discovery.v1.EndpointSlice": ("endpoints", "ports"),
+    "io.k8s.api.rbac.v1.ClusterRole": ("rules",),
+    "io.k8s.api.rbac.v1.Role": ("rules",),
+    "io.k8s.api.storage.v1.CSINodeSpec": ("drivers",),
+}
+"""Lists that Go always writes and that may be empty. Protobuf, as stored, makes those nil."""
 # Valid objects never lack a zero value in these; the second is large and recursive.
 _LEFT_ALONE = (".ObjectMeta", ".JSONSchemaProps")
 _ZEROS = {"string": "", "integer": 0, "boolean": False, "quantity": "0", "int-or-string": 0}
@@ -54,6 +63,7 @@ def _struct(name: str) -> _Hold | None:
     present = {key: zero for key, zero in present.items() if zero is not None}
     inner = {key: hold for key, each in fields.items() if (hold := _field(each, name))}
     gated, needed = _GATED.get(name, ()), present.keys()
+    nulls = _NULL_IF_EMPTY.get(name, ())
 
     def hold_struct(tree: Tree) -> Tree:
         if not needed <= tree.keys():
@@ -62,12 +72,15 @@ def _struct(name: str) -> _Hold | None:
                 **tree,
                 **{key: {} if present[key] is dict else present[key] for key in lacking},
             }
+        for key in nulls:
+            if tree.get(key, []) == []:
+                tree = {**tree, key: None}
         for key, hold in inner.items():
-            if key in tree and (new := hold(tree[key])) is not tree[key]:
+            if tree.get(key) is not None and (new := hold(tree[key])) is not tree[key]:
                 tree = {**tree, key: new}
         return dropped(tree, *gated) if gated else tree
 
-    return hold_struct if present or inner or gated else None
+    return hold_struct if present or inner or gated or nulls else None
 
 
 def _zero(schema: Tree) -> Any:

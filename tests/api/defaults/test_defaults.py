@@ -276,3 +276,28 @@ def test_any_pod_is_complete_after_one_defaulting(spec: dict[str, Any]) -> None:
     once = defaulted(pod)
     assert defaulted(once) is once
     assert pod == before
+
+
+@pytest.mark.parametrize("given", [[], None])
+@pytest.mark.parametrize(
+    ("api_version", "kind", "path"),
+    [
+        ("discovery.k8s.io/v1", "EndpointSlice", "endpoints"),
+        ("discovery.k8s.io/v1", "EndpointSlice", "ports"),
+        ("rbac.authorization.k8s.io/v1", "Role", "rules"),
+        ("rbac.authorization.k8s.io/v1", "ClusterRole", "rules"),
+        ("v1", "LimitRange", "spec.limits"),
+        ("storage.k8s.io/v1", "CSINode", "spec.drivers"),
+        ("autoscaling/v2", "HorizontalPodAutoscaler", "status.currentMetrics"),
+    ],
+)
+def test_a_list_that_is_always_written_is_null_if_empty(
+    api_version: str, kind: str, path: str, given: Any
+) -> None:
+    """As kube-apiserver 1.34 returns them."""
+    parent, _, field = path.rpartition(".")
+    fields = {} if given is None else {field: given}
+    obj = {"apiVersion": api_version, "kind": kind, **({parent: fields} if parent else fields)}
+    found = defaulted(obj)
+    assert (found[parent] if parent else found)[field] is None
+    assert defaulted(found) is found
