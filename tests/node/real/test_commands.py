@@ -41,8 +41,8 @@ def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
         return done.returncode, done.stdout
 
     assert site.cluster.run(run) == (3, b"x\n")
-    # With images as in Kubernetes, where hooks start daemons so.
-    staying = ["777"] if site.mode.startswith("process") else ["777", "888"]
+    # As in Kubernetes, where hooks start daemons so.
+    staying = ["777", "888"]
     site.comes(lambda: sorted(site.exec("a", SLEEPERS).split()), staying)
 
 

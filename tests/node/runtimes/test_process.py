@@ -30,6 +30,7 @@ from kube_actors.node.runtimes.process.descriptors import (
     pidfd_open,
 )
 from kube_actors.node.runtimes.process.group import group_members, marked_processes, start_ticks
+from kube_actors.node.runtimes.session import SessionConfig
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 UID = "uid-1"
@@ -165,6 +166,36 @@ async def test_the_children_of_a_program_that_ended_end_too(tmp_path: Path) -> N
         await log.aclose()
         assert (await bench.ended(container)).exit_code == 0
         await gone(child)
+
+
+async def test_what_a_command_leaves_behind_lives_as_long_as_its_container(tmp_path: Path) -> None:
+    async with open_bench(tmp_path, "none") as bench:
+        container = await bench.start("sleep", "100")
+        # Without its environment, nothing but its group tells whose it is.
+        script = "env -i sleep 100 & echo $! $$"
+        result = await bench.runtime.exec(container, ["sh", "-c", script], 60)
+        child, group = map(int, result.output.split())
+        await bench.runtime.exec(container, ["true"], 60)
+        assert group_members(group) == [child]
+        bench.runtime.pause(True)
+        with anyio.fail_after(60):
+            while b") T " not in await anyio.Path(f"/proc/{child}/stat").read_bytes():
+                await anyio.lowlevel.checkpoint()
+        await bench.runtime.stop_container(container, 0, time.time())
+        await bench.ended(container)
+        await gone(child)
+
+
+async def test_a_command_ends_although_what_it_left_behind_keeps_writing(tmp_path: Path) -> None:
+    async with open_bench(tmp_path, "none") as bench:
+        container = await bench.start("sleep", "100")
+        command = ("sh", "-c", "yes & head -c 1000000 /dev/zero; exit 3")
+        assert (await bench.runtime.exec(container, command, 60)).exit_code == 3
+        async with bench.runtime.open_session(container, SessionConfig(command)) as session:
+            with anyio.fail_after(10):
+                async for _ in session.output():
+                    await bench.runtime.exec(container, ["true"], 60)  # Slower than the writer.
+            assert session.exit_code == 3
 
 
 async def test_a_signal_is_told_as_an_exit_code(tmp_path: Path) -> None:

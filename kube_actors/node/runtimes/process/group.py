@@ -31,6 +31,8 @@ from kube_actors.node.runtimes.process.descriptors import (
 )
 
 READ_BYTES = 65536
+PIPE_BYTES_MAX = 1 << 20
+"""The most that a pipe holds, unless root has enlarged it."""
 _CANNOT_EXECUTE = 126
 _KILL_ROUNDS = 8
 _DEATH_S_MAX = 1.0
@@ -118,6 +120,8 @@ class ProcessGroup:
         failed_to_start: True if such a leader could not start its children, which it reports by
             dying of SIGUSR1.
         lost_status: True if the leader's exit status is unknown, so that ``poll`` gives 255.
+        remnants: The process groups of commands that ran beside this one and have exited, in which
+            background processes are left.
     """
 
     is_init = stands_in = kills_when_asked = failed_to_start = lost_status = False
@@ -146,6 +150,7 @@ class ProcessGroup:
             self.input = os.dup(master)
         for end in self.outputs:
             os.set_blocking(end, False)
+        self.remnants: list[int] = []
         self.started_ticks = start_ticks(self.pid)
 
     def open_gate(self) -> None:
@@ -174,12 +179,13 @@ class ProcessGroup:
                 # A command that crun starts does not lead its group.
                 if (group := os.getpgid(child)) != self.pid:
                     os.killpg(group, number)
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self.pid, number)
+        signal_group(self.pid, number)
 
     def signal_family(self, number: int) -> None:
-        """Send a signal to the group, and to descendants of the leader that have left it."""
+        """Send a signal to the group, its ``remnants``, and all descendants of the leader."""
         self.signal(number)
+        for remnant in self.remnants:
+            signal_group(remnant, number)
         for pid in family(self.pid):
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.kill(pid, number)
@@ -267,6 +273,15 @@ def _closed_by(ends: tuple[int, int], *stacks: contextlib.ExitStack) -> tuple[in
     for end, stack in zip(ends, stacks, strict=True):
         stack.callback(close_descriptor, end)
     return ends
+
+
+def signal_group(pgid: int, number: int) -> bool:
+    """Send a signal, or 0 for none, to a process group; False if it is gone or not ours."""
+    try:
+        os.killpg(pgid, number)
+    except (ProcessLookupError, PermissionError):
+        return False
+    return True
 
 
 def start_ticks(pid: int) -> int:

@@ -1,13 +1,13 @@
 """Kills orphaned processes left by a killed node or by containers sharing a PID namespace."""
 
+import signal
 from pathlib import Path
 
 import anyio
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.node.runtimes.process.container import ProcessContainer
-from kube_actors.node.runtimes.process.group import kill_marked, start_ticks
-from kube_actors.node.runtimes.process.reaper import kill_group
+from kube_actors.node.runtimes.process.group import kill_marked, signal_group, start_ticks
 from kube_actors.serialization import make_private_directory, remove_tree
 
 LOOK_S = 0.25
@@ -26,7 +26,7 @@ def clear_leftovers(root_dir: Path) -> None:
         words = pid_file.read_text().split()
         is_original = words[2:] in ([], [str(pid_file.parent.stat().st_ino)])
         if len(words) >= 2 and is_original and words[1] == str(start_ticks(int(words[0]))):
-            kill_group(int(words[0]))
+            signal_group(int(words[0]), signal.SIGKILL)
     for pod in list(pods.glob("*")):
         has_logs = not pod.is_symlink() and (pod / "logs").is_dir()
         for part in set(pod.iterdir()) - {pod / "logs"} if has_logs else (pod,):

@@ -6,9 +6,7 @@ its only writer has died, the shell kills those groups. (PR_SET_PDEATHSIG would 
 when the forking *thread* exits, and worker threads come and go.)
 """
 
-import contextlib
 import os
-import signal
 import subprocess
 
 from kube_actors.host import close_descriptor, close_on_fork
@@ -88,9 +86,3 @@ class Reaper:
         except BrokenPipeError:
             self.close()
             self._start()
-
-
-def kill_group(pgid: int) -> None:
-    """Send SIGKILL to a whole process group; nothing happens when it is gone or not ours."""
-    with contextlib.suppress(ProcessLookupError, PermissionError):
-        os.killpg(pgid, signal.SIGKILL)

@@ -339,14 +339,14 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         killed on timeout or cancellation.
         """
         container = self._containers.get(container_id)
-        if container is None or container.group is None:
+        if container is None or (running := container.group) is None:
             return ExecResult(-1, "container is not running", errored=True)
         try:
             group = await run_in_thread(container.spawn_beside, argv, Stdin.NOTHING)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
             return ExecResult(126, text, errored=True)
-        return await collect(group, self._watch, timeout_s)
+        return await collect(group, running, self._watch, timeout_s)
 
     @asynccontextmanager
     async def open_session(
@@ -354,7 +354,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
     ) -> AsyncGenerator[Session, None]:
         """Open an exec session for a new command, or attach to the container's main process."""
         container = self._containers.get(container_id)
-        if container is None or container.group is None:
+        if container is None or (running := container.group) is None:
             raise RuntimeRefused("NotRunning", "container is not running")
         if self.on_exec and config.command:
             pod = self._pods[container.config.pod_uid].config.name
@@ -365,7 +365,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             stdin = Stdin.of(is_open=config.stdin, tty=config.tty)
             with refused_as("ExecError"):
                 group = await run_in_thread(container.spawn_beside, config.command, stdin)
-            with talk(group, self._watch) as command:
+            with talk(group, running, self._watch) as command:
                 yield command
         else:
             with attach(container) as attached:

@@ -16,7 +16,7 @@ from collections.abc import AsyncGenerator
 import anyio
 
 from kube_actors.host import close_descriptor, close_on_fork, new_epoll
-from kube_actors.node.runtimes.process.group import READ_BYTES, ProcessGroup
+from kube_actors.node.runtimes.process.group import PIPE_BYTES_MAX, READ_BYTES, ProcessGroup
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 
 with contextlib.suppress(ImportError):  # Only real pods use these, and they need Linux.
@@ -118,7 +118,7 @@ class CommandSession(ProcessInput):
         self.exit_code = -1
 
     def ended(self, code: int) -> None:
-        """Record the exit code, once the whole process group has exited."""
+        """Record the exit code, once the command has exited."""
         self.exit_code = code
         self._ended.set()
 
@@ -137,7 +137,9 @@ class CommandSession(ProcessInput):
                 elif data := self._read(end):
                     yield self._outputs[end], data
         for end in list(self._outputs):
-            while data := self._read(end):
+            left = PIPE_BYTES_MAX  # A background process may write for ever.
+            while left > 0 and (data := self._read(end)):
+                left -= len(data)
                 yield self._outputs[end], data
 
     def _read(self, end: int) -> bytes:

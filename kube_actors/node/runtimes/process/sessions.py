@@ -14,7 +14,9 @@ from kube_actors.node.runtimes.protocol import ExecResult
 OUTPUT_BYTES_MAX = 10240
 
 
-async def collect(group: ProcessGroup, watch: GroupWatch, timeout_s: float) -> ExecResult:
+async def collect(
+    group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch, timeout_s: float
+) -> ExecResult:
     """Let a spawned probe or hook run, and return its exit code and the start of its output."""
     output, done, exit_code = bytearray(), anyio.Event(), -1
 
@@ -26,7 +28,7 @@ async def collect(group: ProcessGroup, watch: GroupWatch, timeout_s: float) -> E
         exit_code = code
         done.set()
 
-    watch.admit(group, write, ended)
+    watch.admit(group, write, ended, beside)
     try:
         with anyio.move_on_after(timeout_s):
             await done.wait()
@@ -38,13 +40,13 @@ async def collect(group: ProcessGroup, watch: GroupWatch, timeout_s: float) -> E
 
 
 @contextmanager
-def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
+def talk(group: ProcessGroup, beside: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
     """Let a spawned ``kubectl exec`` command run, and yield the session for its input and output.
 
     The command is killed if it is still running when the ``with`` block ends.
     """
     session = CommandSession(group)
-    watch.admit(group, ended=session.ended)
+    watch.admit(group, ended=session.ended, beside=beside)
     try:
         yield session
     finally:

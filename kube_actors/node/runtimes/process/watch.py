@@ -14,12 +14,14 @@ import anyio
 
 from kube_actors._base.frozen import frozen
 from kube_actors.host import new_epoll
-from kube_actors.node.runtimes.process.group import ProcessGroup
+from kube_actors.node.runtimes.process.group import PIPE_BYTES_MAX, ProcessGroup, signal_group
 from kube_actors.node.runtimes.process.reaper import Reaper
 
 REAP_S_MAX = 5.0
 _STARTUP_S, _HANDLER_POLL_S = 5.0, 0.02
 """For how long a new PID 1 may still install its signal handler, and how often that is checked."""
+_REMNANT_POLL_S = 1.0
+"""How soon a remnant that has ended is forgotten, long before its ID can be reused."""
 _INF = float("inf")
 
 
@@ -29,6 +31,7 @@ class _Watched:
     write: Callable[[str, bytes], None]
     ended: Callable[[int], None]
     started_at: float
+    beside: ProcessGroup | None
 
 
 class GroupWatch:
@@ -38,6 +41,7 @@ class GroupWatch:
         self._ends: dict[int, _Watched] = {}
         self._kill_at: dict[ProcessGroup, float] = {}
         self._unsignalled: dict[ProcessGroup, float] = {}
+        self._remnants: dict[int, ProcessGroup] = {}
         self._keeper = Reaper()
         self._poller = new_epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
@@ -49,14 +53,16 @@ class GroupWatch:
         group: ProcessGroup,
         write: Callable[[str, bytes], None] = lambda stream, data: None,
         ended: Callable[[int], None] = lambda code: None,
+        beside: ProcessGroup | None = None,
     ) -> None:
         """Start watching a newly spawned process group, and let it execute its program.
 
         The callback ``write`` gets each piece of output with its stream's name. After the last
-        piece, the callback ``ended`` gets the exit code.
+        piece, the callback ``ended`` gets the exit code. What a command ``beside`` a container's
+        group leaves in the background lives until that group ends.
         """
         self._keeper.add(group.pid)
-        watched = _Watched(group, write, ended, anyio.current_time())
+        watched = _Watched(group, write, ended, anyio.current_time(), beside)
         for end in (group.pidfd, *group.outputs):
             self._ends[end] = watched
             self._poller.register(end, select.EPOLLIN)
@@ -86,6 +92,8 @@ class GroupWatch:
             due = min(self._kill_at.values(), default=_INF)
             if self._unsignalled:
                 due = min(due, anyio.current_time() + _HANDLER_POLL_S)
+            if self._remnants:
+                due = min(due, anyio.current_time() + _REMNANT_POLL_S)
             with anyio.CancelScope(deadline=due):
                 await anyio.wait_readable(self._poller.fileno())
             now = anyio.current_time()
@@ -95,6 +103,8 @@ class GroupWatch:
                     group.signal(signal.SIGKILL)
             self._repeat_stop_signals(now)
             self._collect()
+            for remnant in [each for each in self._remnants if not signal_group(each, 0)]:
+                self._forget_remnant(remnant)
 
     def _repeat_stop_signals(self, now: float) -> None:
         """Signal programs again that were still starting, so that the kernel dropped the signal.
@@ -146,29 +156,45 @@ class GroupWatch:
             if code is not None:
                 self._finish(watched, code)
 
-    def _pump(self, watched: _Watched, end: int) -> bool:
-        """Copy one chunk of a group's output; return False if none is available."""
+    def _pump(self, watched: _Watched, end: int) -> int:
+        """Copy one chunk of a group's output; return its size, or 0 if none is available."""
         data = watched.group.read(end)
         if data:
             watched.write(watched.group.outputs[end], data)
-            return True
-        if data == b"":
+        elif data == b"":
             self._forget_output(watched.group, end)
-        return False
+        return len(data or b"")
 
     def _forget_output(self, group: ProcessGroup, end: int) -> None:
         self._poller.unregister(end)
         del self._ends[end]
         group.close_output(end)
 
+    def _forget_remnant(self, remnant: int) -> None:
+        self._remnants.pop(remnant).remnants.remove(remnant)
+        self._keeper.discard(remnant)
+
+    def _end_members(self, group: ProcessGroup, beside: ProcessGroup | None) -> None:
+        """Kill what is left of a group, unless it may live on beside a running container."""
+        for remnant in list(group.remnants):
+            signal_group(remnant, signal.SIGKILL)
+            self._forget_remnant(remnant)
+        # The group of an OCI runtime has none of the command's processes.
+        if beside and beside.pidfd >= 0 and not group.stands_in and signal_group(group.pid, 0):
+            self._remnants[group.pid] = beside
+            beside.remnants.append(group.pid)
+        else:
+            group.signal(signal.SIGKILL)
+            self._keeper.discard(group.pid)
+
     def _finish(self, watched: _Watched, code: int) -> None:
-        """Handle a leader's exit: kill the rest of its group, drain its output, call ``ended``."""
+        """Handle a leader's exit: end the rest of its group, drain its output, call ``ended``."""
         group = watched.group
-        group.signal(signal.SIGKILL)
-        self._keeper.discard(group.pid)
+        self._end_members(group, watched.beside)
         for end in list(group.outputs):
-            while self._pump(watched, end):
-                pass
+            left = PIPE_BYTES_MAX  # A survivor may write for ever.
+            while left > 0 and (size := self._pump(watched, end)):
+                left -= size
             if end in group.outputs:
                 self._forget_output(group, end)
         self._poller.unregister(group.pidfd)
