@@ -170,7 +170,7 @@ class World:
         self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
 
         def run_seed(seed: int) -> Run:
-            faults = list(draw_schedule(seed, plan.shape).entries)
+            faults = list(draw_schedule(seed, plan.shape).entries) if self.settings.faults else []
             for name in self._operators if "crash" in self.settings.faults else ():
                 faults += draw_kills(seed, name, self.settings.seconds)
             return self._live(plan, always, seed, Schedule(faults))
