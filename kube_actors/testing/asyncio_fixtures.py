@@ -29,7 +29,7 @@ def register(config: pytest.Config, factory: Factory) -> None:
             async with factory(request) as value:
                 yield value
 
-        name = f"_cluster_on_{scope}_loop"
+        name = f"_kube_actors_on_{scope}_loop"
         decorate = sys.modules["pytest_asyncio"].fixture(loop_scope=scope, name=name)
         setattr(plugin, name, decorate(run))
     config.pluginmanager.register(plugin)
@@ -41,7 +41,7 @@ def enter(request: pytest.FixtureRequest, marker: pytest.Mark, factory: Factory)
     if _has_loop_scopes():
         with suppress(ValueError):  # The setting exists from 0.26 on.
             scope = scope or request.config.getini("asyncio_default_test_loop_scope")
-        return request.getfixturevalue(f"_cluster_on_{scope or 'function'}_loop")
+        return request.getfixturevalue(f"_kube_actors_on_{scope or 'function'}_loop")
     # The loop is a fixture. In 0.23 the wider ones have generated names.
     wider = [
         name for name in request.fixturenames if name.endswith(("_event_loop", "<event_loop>"))

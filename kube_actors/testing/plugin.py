@@ -6,16 +6,25 @@ rest of kube_actors is imported only when a test needs it.
 
 import inspect
 import os
+import sys
 from collections.abc import AsyncIterator, Generator, Iterator
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
-from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from kube_actors.testing import asyncio_fixtures
+from kube_actors.testing.coexistence import own_marker, rank_lowest
 from kube_actors.testing.markers import marker_arguments, reject
+from kube_actors.testing.options import (
+    SCOPES,
+    SEARCH,
+    add_options,
+    add_other_spellings,
+    is_xdist_controller,
+    without_option_values,
+)
 from kube_actors.testing.state import PluginState
 
 if TYPE_CHECKING:
@@ -25,103 +34,48 @@ if TYPE_CHECKING:
     from kube_actors.testing.operator_search import OperatorSearch
     from kube_actors.testing.world import World
 
-_COMMON_NAMES = {"async_cluster", "cluster", "kubeconfig", "session_cluster", "world"}
-"""Names of our fixtures that other plugins may use too."""
+_UNWRAPPED = pytest.StashKey[Any]()
+"""A ``virtual_time`` test's function, from before an async plugin has wrapped it."""
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options ``--kube-actors`` and ``--kube-actors-…``, and the settings."""
-    parser.addini(
-        "cluster_scope",
-        "how long the cluster of the fixture lives: session, package, module, class or function",
-        default="session",
-    )
-    parser.addini("kube_actors_config", "the cluster file of --kube-actors and session_cluster")
-    for name, meaning in (
-        ("kube_actors_guard", "refuse connections to your own clusters in tests that have ours"),
-        ("kube_actors_pod_access", "let tests connect to the session's pod and Service addresses"),
-    ):
-        parser.addini(name, meaning, type="bool", default=True)
-    group = parser.getgroup("kube-actors")
-    group.addoption(
-        "--kube-actors",
-        action="store_true",
-        help="start a cluster and set $KUBECONFIG before any conftest.py or test is imported",
-    )
-    group.addoption(
-        "--kube-actors-config", type=Path, metavar="FILE", help="the same, from this cluster file"
-    )
-    group.addoption(
-        "--kube-actors-skip-idle",
-        action="store_true",
-        help="jump over the time in which the tests, clusters and pods all wait",
-    )
-    _add_search_options(parser.getgroup("kube-actors-test", "the fixture kube_actors_test"))
-
-
-def _add_search_options(group: pytest.OptionGroup) -> None:
-    group.addoption(
-        "--kube-actors-seed",
-        "--world-seed",
-        dest="world_seed",
-        type=int,
-        metavar="N",
-        help="run only this simulation seed",
-    )
-    group.addoption(
-        "--kube-actors-seeds",
-        "--world-seeds",
-        dest="world_seeds",
-        type=int,
-        metavar="N",
-        help="run the seeds 0 to N-1",
-    )
-    group.addoption(
-        "--kube-actors-explore",
-        "--world-explore",
-        dest="world_explore",
-        action="store_true",
-        help="try every fault at every injection point",
-    )
-    group.addoption(
-        "--kube-actors-point",
-        "--world-point",
-        "--world-place",
-        dest="world_place",
-        type=int,
-        metavar="N",
-        help="rerun only this run of --kube-actors-explore",
-    )
-    group.addoption(
-        "--kube-actors-report",
-        "--world-report",
-        dest="world_report",
-        type=Path,
-        metavar="DIR",
-        help="write an HTML report per test here",
-    )
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    """Add the options and settings."""
+    add_options(parser)
+    # Loaded by a conftest.py, this plugin is too late for ``pytest_load_initial_conftests``.
+    if any(name.endswith("conftest.py") for name, _ in pluginmanager.list_name_plugin()):
+        add_other_spellings(parser)
 
 
 def _start_if_asked(config: pytest.Config, options: Any) -> None:
     state, file = PluginState.of(config), getattr(options, "kube_actors_config", None)
     if options.help or options.version:
         return
-    if getattr(options, "kube_actors_skip_idle", False):
+    # The workers of a traced controller would share its clock.
+    if getattr(options, "kube_actors_skip_idle", False) and not is_xdist_controller(options):
         state.skip_idle_time()
     if file or getattr(options, "kube_actors", False):
         state.start_session(file)
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Start the cluster of ``--kube-actors``, before a conftest.py can load a kubeconfig."""
+@pytest.hookimpl(hookwrapper=True, trylast=True)
+def pytest_load_initial_conftests(
+    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
+) -> Generator[None, Any, None]:
+    """Start the cluster of ``--kube-actors`` before a conftest.py can load a kubeconfig.
+
+    The options without our prefix come afterwards, when the suite has added its own.
+    """
     # pytest would compile all of a plugin's package anew to rewrite its asserts, which takes
     # several times as long as a cluster's start. No public interface opts a package out.
     rewriter = getattr(early_config.pluginmanager, "rewrite_hook", None)
     marked = getattr(rewriter, "_must_rewrite", None)
     if isinstance(marked, set):
         marked -= {name for name in marked if name.partition(".")[0] == "kube_actors"}
-    _start_if_asked(early_config, early_config.known_args_namespace)
+    known = early_config.known_args_namespace
+    known.file_or_dir = without_option_values(known.file_or_dir, args)
+    _start_if_asked(early_config, known)
+    yield
+    add_other_spellings(parser)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -149,14 +103,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_sessionstart(session: pytest.Session) -> None:
     """Open the way to the session's pods, and let other plugins' fixtures override ours."""
     PluginState.of(session.config).open_pod_access()
-    # Among plugins the last one wins, so theirs are registered once more.
-    plugins, theirs = session.config.pluginmanager, ModuleType("kube_actors_overridden")
-    for name, plugin in plugins.list_name_plugin():
-        if isinstance(plugin, ModuleType) and not name.endswith("conftest.py"):
-            for fixture in _COMMON_NAMES & vars(plugin).keys():
-                if vars(plugin)[fixture] is not globals()[fixture]:
-                    setattr(theirs, fixture, vars(plugin)[fixture])
-    plugins.register(theirs)
+    rank_lowest(session.config, sys.modules[__name__])
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -177,6 +124,20 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return all(os.path.isfile(directory / name) for name in marks) or None
 
 
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """In a worker of xdist, tell the controller how much time was skipped."""
+    output = getattr(session.config, "workeroutput", None)
+    if output is not None and (lines := PluginState.of(session.config).time_summary()):
+        output["kube_actors_time"] = lines
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    """In xdist's controller, keep what a worker has said about its skipped time."""
+    if lines := getattr(node, "workeroutput", {}).get("kube_actors_time"):
+        PluginState.of(node.config).time_of_workers[node.gateway.id] = lines
+
+
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
     """Say which cluster and pod network the session had, and how much time it skipped."""
     for line in PluginState.of(config).summary():
@@ -185,16 +146,27 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat a ``virtual_time`` test for its seeds and backends."""
-    if (marker := metafunc.definition.get_closest_marker("virtual_time")) is not None:
+    if (marker := own_marker(metafunc.definition, "virtual_time")) is not None:
         from kube_actors.testing.virtual_time import parametrize
 
         parametrize(metafunc, marker)
 
 
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, Any, None]:
+    """Keep a ``virtual_time`` test's own function: pytest-trio's wrapper does not lead to it."""
+    if not isinstance(item, pytest.Function) or own_marker(item, "virtual_time") is None:
+        yield
+        return
+    item.stash[_UNWRAPPED] = item.obj
+    yield
+    item.obj = item.stash[_UNWRAPPED]
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None]:
     """Run a ``virtual_time`` test in its own event loop, before another plugin can run it."""
-    if pyfuncitem.get_closest_marker("virtual_time") is None:
+    if (test := pyfuncitem.stash.get(_UNWRAPPED, None)) is None:
         yield
         return
     from kube_actors.testing.virtual_time import call
@@ -202,10 +174,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None
     def report(text: str) -> None:
         PluginState.of(pyfuncitem.config).async_report = text
 
-    test = pyfuncitem.obj
     pyfuncitem.obj = lambda **fixtures: call(pyfuncitem, test, report, **fixtures)
     yield
-    pyfuncitem.obj = test
 
 
 @pytest.fixture
@@ -217,8 +187,7 @@ def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
     """
     from kube_actors.testing.operator_search import OperatorSearch
 
-    names = ("seed", "seeds", "explore", "place", "report")
-    seed, count, *others = (request.config.getoption(f"--world-{name}") for name in names)
+    seed, count, *others = (request.config.getoption(f"--kube-actors-{name}") for name in SEARCH)
     seeds = (seed,) if seed is not None else None if count is None else range(count)
     return OperatorSearch(request.node.nodeid, seeds, *others)
 
@@ -247,13 +216,18 @@ def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") ->
 
 
 def _scope(fixture_name: str, config: pytest.Config) -> Any:
-    return config.getini("cluster_scope")
+    # pytest asks in every run, and the setting may be another project's.
+    scope = config.getini("cluster_scope")
+    return scope if scope in SCOPES else "session"
 
 
 @pytest.fixture(scope=_scope)
-def _clusters() -> "Iterator[Clusters]":
+def _kube_actors_clusters(pytestconfig: pytest.Config) -> "Iterator[Clusters]":
     from kube_actors.testing.clusters import Clusters
 
+    if (scope := pytestconfig.getini("cluster_scope")) not in SCOPES:
+        problem = f"the setting cluster_scope must be one of {', '.join(SCOPES)}, not {scope!r}"
+        pytest.fail(problem, pytrace=False)
     with Clusters() as clusters:
         yield clusters
 
@@ -266,7 +240,7 @@ def _cluster_options(request: pytest.FixtureRequest, *more: str) -> dict[str, An
 
 
 @pytest.fixture(scope="session")
-def _session_cluster(pytestconfig: pytest.Config) -> "BlockingCluster":
+def _kube_actors_session(pytestconfig: pytest.Config) -> "BlockingCluster":
     state = PluginState.of(pytestconfig)
     is_new = state.session is None
     session = state.start_session(None)
@@ -276,9 +250,9 @@ def _session_cluster(pytestconfig: pytest.Config) -> "BlockingCluster":
 
 
 @pytest.fixture(scope="session")
-def session_cluster(_session_cluster: "BlockingCluster") -> "BlockingCluster":
+def session_cluster(_kube_actors_session: "BlockingCluster") -> "BlockingCluster":
     """One cluster with real pods for the whole session, in $KUBECONFIG. It is never reset."""
-    return _session_cluster
+    return _kube_actors_session
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -287,12 +261,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     marker = item.get_closest_marker("cluster")
     if marker is None or not (marker.args or marker.kwargs):
         return
-    if "_session_cluster" in fixtures and not fixtures & {"cluster", "async_cluster"}:
+    if "_kube_actors_session" in fixtures and not fixtures & {"cluster", "async_cluster"}:
         reject("cluster", "it cannot change session_cluster: set kube_actors_config to a file")
 
 
 @pytest.fixture
-def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[BlockingCluster]":
+def cluster(
+    request: pytest.FixtureRequest, _kube_actors_clusters: "Clusters"
+) -> "Iterator[BlockingCluster]":
     """A running cluster, reset between tests; see ``testing.BlockingCluster``."""
     from kube_actors.cluster import InvalidConfig
     from kube_actors.testing.clusters import undoing_changes
@@ -300,13 +276,13 @@ def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[
 
     state, options = PluginState.of(request.config), _cluster_options(request, "backend")
     by_flag = request.config.option.kube_actors or request.config.option.kube_actors_config
-    shares = not options and (by_flag or "_session_cluster" in request.fixturenames)
+    shares = not options and (by_flag or "_kube_actors_session" in request.fixturenames)
     with ExitStack() as stack:
         try:
             if state.session and shares:
                 lent = stack.enter_context(undoing_changes(state.session.cluster))
             else:
-                lent = stack.enter_context(_clusters.lent(options))
+                lent = stack.enter_context(_kube_actors_clusters.lent(options))
         except InvalidConfig as error:
             reject("cluster", error)
         stack.enter_context(as_default(lent.cluster, state.guard))
@@ -350,7 +326,7 @@ async def _new_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster
 
 
 @pytest.fixture
-async def _async_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
+async def _kube_actors_async(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
     """The cluster for anyio's plugin and pytest-trio, which run ordinary async fixtures."""
     async with _new_cluster(request) as running:
         yield running
@@ -359,7 +335,7 @@ async def _async_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Clust
 @pytest.fixture
 def async_cluster(request: pytest.FixtureRequest) -> Any:
     """A new ``Cluster`` on the test's event loop, with anyio, pytest-asyncio or pytest-trio."""
-    if request.node.get_closest_marker("virtual_time") is not None:
+    if own_marker(request.node, "virtual_time") is not None:
         pytest.fail(
             "fixtures run in real time: in a virtual_time test, write "
             "`async with Cluster() as cluster:`",
@@ -374,4 +350,4 @@ def async_cluster(request: pytest.FixtureRequest) -> Any:
             "a synchronous test takes the fixture `cluster`",
             pytrace=False,
         )
-    return request.getfixturevalue("_async_cluster")
+    return request.getfixturevalue("_kube_actors_async")

@@ -28,6 +28,8 @@ class PluginState:
         self.has_passed = False
         self.async_report = ""
         """The failures in the current test's ``async_cluster``, from just before it stopped."""
+        self.time_of_workers: dict[str, list[str]] = {}
+        """The ``time_summary`` of each worker of xdist, by its name."""
         self._has_failed = False
         self._started_s = 0.0
         self._time_notes: list[str] | None = None
@@ -58,11 +60,17 @@ class PluginState:
     def summary(self) -> list[str]:
         """Return what there is to say about the session's cluster and about skipped time."""
         lines = [self.session.description] if self.session else []
-        if self._time_notes is not None:
-            from kube_actors.host import skipping_status
+        for worker, said in sorted(self.time_of_workers.items()):
+            lines += (f"{worker}: {line}" for line in said)
+        return lines + self.time_summary()
 
-            lines += self._time_notes or skipping_status().summary
-        return lines
+    def time_summary(self) -> list[str]:
+        """Return how much time this process has skipped, or why it could not."""
+        if self._time_notes is None:
+            return []
+        from kube_actors.host import skipping_status
+
+        return self._time_notes or skipping_status().summary
 
     def start_session(self, option: Path | None) -> "SessionCluster":
         """Return the session's cluster, started if need be. ``option`` is --kube-actors-config."""

@@ -65,16 +65,23 @@ def call(
         BEFORE_FAILED_EXIT.set(describe)
         return await test(**fixtures)
 
-    # pytest-asyncio and pytest-trio may have wrapped it already.
+    # A decorator or an old pytest-asyncio may have wrapped it already.
     test = inspect.unwrap(test, stop=inspect.iscoroutinefunction)
     if not inspect.iscoroutinefunction(test):
         pytest.fail("the marker virtual_time needs an `async def` test", pytrace=False)
-    if "_clusters" in item.fixturenames:
+    if "_kube_actors_clusters" in item.fixturenames:
         pytest.fail(
             "the fixture `cluster` runs in real time: in a virtual_time test, write "
             "`async with Cluster() as cluster:`",
             pytrace=False,
         )
+    for fixture, value in fixtures.items():
+        if type(value).__module__.startswith("pytest_trio."):
+            pytest.fail(
+                f"the fixture `{fixture}` needs pytest-trio's event loop, and a virtual_time test "
+                "has its own: do the set-up in the test",
+                pytrace=False,
+            )
     parameter: Any = item.callspec.params[PARAMETER]
     backend, seed = parameter
     inherited: Any = backend or item.funcargs["anyio_backend"]

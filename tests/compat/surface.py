@@ -119,7 +119,8 @@ def pytest_lines():
 
         addini = addoption
 
-    plugin.pytest_addoption(Parser())
+    plugin.add_options(Parser())
+    plugin.add_other_spellings(Parser())
     yield from (f"pytest {flag}" for flag in flags if " " not in flag)
     for each in vars(plugin).values():
         if type(each).__name__ == "FixtureFunctionDefinition" and each.name[0] != "_":

@@ -6,14 +6,14 @@ import sys
 import textwrap
 
 
-def run_suite(directory, files, *arguments, prefix=(), command=(), **variables):
+def run_suite(directory, files, *arguments, prefix=(), command=(), plugin=True, **variables):
     """Write ``files``, run pytest on them, and return its output. ``command`` starts pytest."""
     command = command or (*prefix, sys.executable, "-m", "pytest")
     for name, text in files.items():
         (directory / name).write_text(textwrap.dedent(text))
     inherited = {k: v for k, v in os.environ.items() if not k.startswith(("PYTEST_", "KUBE"))}
     done = subprocess.run(
-        [*command, "-q", "-p", "kube_actors", *arguments],
+        [*command, "-q", *("-p", "kube_actors") * plugin, *arguments],
         cwd=directory,
         env={**inherited, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables},
         capture_output=True,

@@ -41,6 +41,23 @@ def test_drift(cluster):
     assert -15 < readings()[-1] - time.time() <= 0
     assert not handle.warnings
 '''
+TWO_WORKERS = """
+import os, time
+from pathlib import Path
+
+def test_it():
+    if os.environ["PYTEST_XDIST_WORKER"] == "gw0":
+        Path("busy").touch()
+        end = time.process_time() + 5
+        while time.process_time() < end and not Path("slept").exists():
+            pass
+        assert Path("slept").exists(), "the other worker's sleep waited for this one"
+    else:
+        while not Path("busy").exists():
+            time.sleep(1)
+        time.sleep(100)
+        Path("slept").touch()
+"""
 
 
 def python(*words, cwd):
@@ -70,6 +87,17 @@ def test_under_pytest_the_clock_of_a_real_pod_drifts_until_it_is_healed(tmp_path
     done = python("pytest", "--kube-actors-skip-idle", "-p", "no:schemathesis", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     assert skipped_s(done.stdout) > 60
+
+
+@pytest.mark.system
+def test_a_worker_of_xdist_skips_time_while_another_computes(tmp_path, monkeypatch):
+    monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    (tmp_path / "test_two.py").write_text(TWO_WORKERS)
+    options = "-p kube_actors -p xdist -n 2 --dist each --kube-actors-skip-idle"
+    done = python("pytest", *options.split(), cwd=tmp_path)
+    assert done.returncode == 0, done.stdout
+    assert skipped_s(done.stdout.partition("kube-actors: gw1: ")[2]) > 90
 
 
 @pytest.mark.system("runc", "crun")
