@@ -234,7 +234,7 @@ async def test_gathering_other_roles_needs_everything_or_escalate() -> None:
         )
         answered = await w.ask("PATCH", f"{path}/gathers", emptied, content_type=MERGE, **JANE)
         assert answered.status == 200, answered.body
-        assert everything not in answered.body["rules"]
+        assert everything not in (answered.body["rules"] or ())
 
 
 @pytest.mark.anyio
