@@ -185,24 +185,12 @@ def test_attrs_runs_only_for_methods_that_are_needed() -> None:
     plain(frozen)
     with patch.object(attrs, "frozen", wraps=attrs.frozen) as spy:
         cls = plain(frozen)
+        assert spy.call_count == 0
         one = cls(1)
-        assert (one.b, spy.call_count) == ("b", 0)
-        assert (one == cls(1), hash(one) == hash(cls(1)), spy.call_count) == (True, True, 1)
+        assert (one.b, spy.call_count) == ("b", 1)
+        assert spy.call_args.kwargs == {"repr": False, "eq": False}
+        assert (one == cls(1), hash(one) == hash(cls(1)), spy.call_count) == (True, True, 2)
         assert spy.call_args.kwargs == {"repr": False}
-
-
-def test_a_frozen_class_with_plain_fields_gets_the_faster_init() -> None:
-    def make(decorate: Decorator) -> Any:
-        @decorate
-        class Sample:
-            a: int = attrs.field(eq=False)
-
-        return Sample
-
-    def origin(cls: Any) -> str:
-        return cls.__init__.__code__.co_filename
-
-    assert origin(make(frozen)) == origin(plain(frozen)) != origin(make(attrs.frozen))
 
 
 def test_a_patched_method_is_not_overwritten_and_is_restored() -> None:
@@ -227,12 +215,6 @@ def test_attrs_accepts_every_class_of_a_cluster_and_agrees_on_its_parameters() -
     for cls in classes:
         fields = [field.alias for field in attrs.fields(cls) if field.init]
         assert set(inspect.signature(cls).parameters) - {"old_keywords"} == set(fields), cls
-
-
-def test_a_subclass_of_a_wide_class_keeps_its_type():
-    wide = frozen(type("Wide", (), {"__annotations__": dict.fromkeys(["a", "b", "cls", "type"])}))
-    for cls in (wide, type("Child", (wide,), {})):
-        assert (type(made := cls(1, 2, 3, 4)), attrs.astuple(made)) == (cls, (1, 2, 3, 4))
 
 
 FALLBACK = """

@@ -70,7 +70,6 @@ member to every rule, to save one disk.
 
 from typing import TYPE_CHECKING
 
-from kube_actors._base.frozen import with_fast_init
 from kube_actors.raft.config import RaftConfig, ReadOnly
 from kube_actors.raft.errors import (
     AlreadyAnswered,
@@ -231,7 +230,6 @@ __all__ = [
     "changed",
     "decode_config",
     "has_ready",
-    "with_fast_init",
 ]
 
 if not TYPE_CHECKING:

@@ -41,6 +41,19 @@ async def test_a_supervisor_takes_and_gives_its_system_and_is_found_by_its_child
             Supervisor(system, nmae="root")
 
 
+def test_with_fast_init_gives_a_class_that_is_still_frozen():
+    @raft.with_fast_init
+    @attrs.frozen
+    class Vote:
+        term: int
+        granted: bool = True
+
+    assert attrs.astuple(Vote(3)) == (3, True)
+    with pytest.raises(attrs.exceptions.FrozenInstanceError):
+        Vote(3).term = 4
+    assert raft.quickly is raft.with_fast_init
+
+
 async def test_run_controller_runs_one_controller_without_being_given_metrics():
     gathered = []
     async with Cluster(1, 0, runtime="simulated", listen=None) as cluster:

@@ -1,4 +1,4 @@
-"""Messages are made quickly and are nevertheless frozen attrs classes like any other."""
+"""Messages are frozen attrs classes like any other."""
 
 import copy
 import inspect
@@ -7,7 +7,7 @@ import pickle
 import attrs
 import pytest
 
-from kube_actors.raft import Append, Entry, EntryType, Heartbeat, Ready, with_fast_init
+from kube_actors.raft import Append, Entry, EntryType, Heartbeat, Ready
 from kube_actors.raft.messages import MESSAGE_TYPES
 
 
@@ -53,21 +53,3 @@ def test_every_message_is_frozen() -> None:
             instance.term = 1
     assert Append.__weakref__ is not None
     assert Heartbeat(1, 2, 3, 4, 5) == Heartbeat(1, 2, 3, 4, round=5)
-
-
-def test_classes_with_converters_factories_or_bases_are_rejected() -> None:
-    @attrs.frozen
-    class WithConverter:
-        number: int = attrs.field(converter=int)
-
-    @attrs.frozen
-    class WithFactory:
-        items: list[int] = attrs.Factory(list)
-
-    @attrs.frozen
-    class Subclass(Plain):
-        more: int = 0
-
-    for kind in (WithConverter, WithFactory, Subclass):
-        with pytest.raises(TypeError, match=kind.__name__):
-            with_fast_init(kind)
