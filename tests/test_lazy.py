@@ -4,6 +4,7 @@ import ast
 import importlib
 import inspect
 import json
+import pydoc
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,13 +15,12 @@ from unittest.mock import patch
 import pytest
 
 from kube_actors import BlockingCluster
-from kube_actors._base.lazy import lazy_imports
 
 ROOT = Path(__file__).parent.parent
 LAZY_PACKAGES = [
     ".".join(path.parent.relative_to(ROOT).parts)
     for path in sorted((ROOT / "kube_actors").rglob("__init__.py"))
-    if "lazy_exports(__name__)" in path.read_text(encoding="utf-8")
+    if "= lazy_exports(" in path.read_text(encoding="utf-8")
 ]
 
 NOT_NEEDED_TO_START = """
@@ -133,15 +133,25 @@ def test_slow_modules_are_not_loaded_on_the_event_loop() -> None:
 @pytest.mark.parametrize("package", LAZY_PACKAGES)
 def test_lazy_names_exist_and_follow_the_rules(package: str) -> None:
     directory = Path(importlib.import_module(package).__path__[0])
-    assert lazy_imports(package) == {
-        alias.asname or alias.name: (statement.module, alias.name)
+    (block,) = (
+        block
         for block in ast.parse((directory / "__init__.py").read_bytes()).body
         if isinstance(block, ast.If) and ast.unparse(block.test) == "TYPE_CHECKING"
+    )
+    (assignment,) = block.orelse
+    assert ast.unparse(assignment.targets[0]) == "(__getattr__, __dir__)"
+    table = ast.literal_eval(assignment.value.args[1])
+    lazy = {(module, name) for module, names in table.items() for name in names}
+    assert lazy == {
+        (statement.module, alias.asname or alias.name)
         for statement in block.body
         for alias in statement.names
     }
-    for name, (module, original) in lazy_imports(package).items():
-        value = getattr(importlib.import_module(module), original)
+    for module, name in lazy:
+        value = getattr(importlib.import_module(module), name)
+        if module == package:
+            assert value.__name__ == f"{package}.{name}"
+            continue
         assert callable(value) or not name.islower(), f"{name} is taken for a function"
         assert not (directory / f"{name}.py").exists(), f"importing {name}.py would hide {name}"
 
@@ -150,14 +160,13 @@ def test_lazy_names_exist_and_follow_the_rules(package: str) -> None:
 def sample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     package = tmp_path / "lazy_sample"
     package.mkdir()
-    (package / "heavy.py").write_text("LIMIT = 3\ndef double(number: int): return 2 * number\n")
+    (package / "heavy.py").write_text(
+        "LIMIT = 3\ndef twice(number: int):\n 'Double it.'\n return 2 * number\n"
+    )
     (package / "__init__.py").write_text(
-        "from typing import TYPE_CHECKING\n"
         "from kube_actors._base.lazy import lazy_exports\n"
-        "if TYPE_CHECKING:\n"
-        "    from lazy_sample.heavy import LIMIT, double as twice\n"
-        "else:\n"
-        "    __getattr__ = lazy_exports(__name__)\n"
+        "names = {'lazy_sample.heavy': ['LIMIT', 'twice']}\n"
+        "__getattr__, __dir__ = lazy_exports(__name__, names)\n"
     )
     monkeypatch.syspath_prepend(tmp_path)
     yield importlib.import_module("lazy_sample")
@@ -169,12 +178,27 @@ def test_a_function_is_loaded_by_its_first_call(sample: Any) -> None:
     twice = sample.twice
     assert "lazy_sample.heavy" not in sys.modules
     assert twice(number=4) == 8
-    assert sample.twice is sample.heavy.double
+    assert sample.twice is sample.heavy.twice
 
 
 def test_a_function_that_is_not_loaded_can_be_inspected(sample: Any) -> None:
     twice = sample.twice
-    assert (str(inspect.signature(twice)), twice.__name__) == ("(number: int)", "double")
+    assert (str(inspect.signature(twice)), twice.__name__) == ("(number: int)", "twice")
+
+
+def test_help_shows_a_function_that_is_not_loaded(sample: Any) -> None:
+    text = pydoc.plain(pydoc.render_doc(sample.twice))
+    assert "lazy_sample.heavy\n\ntwice(number: int)\n    Double it." in text
+
+
+def test_a_function_that_is_not_loaded_binds_as_a_method(sample: Any) -> None:
+    number = type("Number", (int,), {"twice": sample.twice})
+    assert (number(4).twice(), number.twice(5)) == (8, 10)
+
+
+def test_dir_lists_lazy_names_without_loading_them(sample: Any) -> None:
+    assert {"LIMIT", "names", "twice"} <= set(dir(sample))
+    assert "lazy_sample.heavy" not in sys.modules
 
 
 def test_a_constant_is_loaded_when_it_is_looked_up(sample: Any) -> None:
@@ -188,6 +212,6 @@ def test_an_unknown_name_is_an_attribute_error(sample: Any) -> None:
 
 def test_a_patch_does_not_outlast_its_end(sample: Any) -> None:
     early = sample.twice
-    with patch("lazy_sample.heavy.double", abs):
+    with patch("lazy_sample.heavy.twice", abs):
         assert (early(-1), sample.twice(-1)) == (1, 1)
     assert (early(-1), sample.twice(-1)) == (-2, -2)

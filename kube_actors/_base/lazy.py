@@ -1,69 +1,57 @@
 """Lazy exports: a package loads the files behind its rarely used names on first use.
 
-A package's ``__init__`` imports those names under ``if TYPE_CHECKING:`` and assigns
-``__getattr__ = lazy_exports(__name__)`` in the ``else`` branch. A class or a constant is loaded
-when it is looked up. A function, which is any name in lower case, is loaded only when it is called,
-so other modules can import it and put it in tables as usual.
+A package's ``__init__`` imports those names under ``if TYPE_CHECKING:``, for type checkers, and
+gives the same names to ``lazy_exports`` in the ``else`` branch; ``tests/test_lazy.py`` keeps the
+two in step. A class or a constant is loaded when it is looked up. A function, which is any name in
+lower case, is loaded only when it is called, so other modules can import it and put it in tables as
+usual.
+
+The figures here are CPU times from ``benchmarks.cluster.against_checkout --only start --only
+boot``, against a copy with the one change. With every export loaded at once, a start takes 1.19
+times as long.
 """
 
-import dis
 import gc
 import sys
-from collections.abc import Callable
-from functools import cache
+from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
-from types import CodeType, ModuleType
+from types import MethodType, ModuleType
 from typing import Any
 
 from kube_actors._base.compat_hooks import old_names
 
 _FROZEN_BY_PYTHON_MAX = 1000
 """Python 3.12 starts with a few hundred frozen objects; ``gc.freeze`` adds many thousands."""
-_package_code: dict[str, CodeType] = {}
+_sources: dict[str, dict[str, str]] = {}
+"""For each package, the module of each lazy name."""
 _has_frozen = False
 
 
-def lazy_exports(package: str) -> Callable[[str], Any]:
-    """Make a package's ``__getattr__``, which also finds the names of earlier releases.
+def lazy_exports(
+    package: str, names: Mapping[str, Sequence[str]]
+) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
+    """Make a package's ``__getattr__`` and ``__dir__`` from the names that each module provides.
 
-    Results are not stored in the package, so a patched function is forgotten with its patch.
+    ``__getattr__`` also finds the names of earlier releases. Its results are not stored in the
+    package, so a patched function is forgotten with its patch.
     """
     old_name = old_names(package)
-    _package_code[package] = sys._getframe(1).f_code
+    sources = _sources[package] = {name: module for module in names for name in names[module]}
 
     def module_getattr(name: str) -> Any:
-        source = None if name.startswith("__") else lazy_imports(package).get(name)
-        if source is None:
+        module = sources.get(name)
+        if module is None:
             return old_name(name)
-        if name.islower() and source[0] not in sys.modules:
-            return LazyFunction(*source)
-        return _load(*source)
+        if module == package:
+            return import_module(f"{package}.{name}")
+        if name.islower() and module not in sys.modules:
+            return LazyFunction(module, name)
+        return _load(module, name)
 
-    return module_getattr
+    def module_dir() -> list[str]:
+        return sorted({*vars(sys.modules[package]), *sources})
 
-
-@cache
-def lazy_imports(package: str) -> dict[str, tuple[str, str]]:
-    """Map the names that a package imports under ``TYPE_CHECKING`` to their modules and names.
-
-    They are read from the bytecode, because an installation may have no sources. The block
-    holds only imports, so it ends where the next name is loaded.
-    """
-    found = {}
-    is_inside, module, name = False, "", ""
-    for instruction in dis.get_instructions(_package_code[package]):
-        match instruction.opname:
-            case "LOAD_NAME" if instruction.argval == "lazy_exports":
-                break
-            case "LOAD_NAME":
-                is_inside = instruction.argval == "TYPE_CHECKING"
-            case "IMPORT_NAME":
-                module = instruction.argval
-            case "IMPORT_FROM":
-                name = instruction.argval
-            case "STORE_NAME" if is_inside:
-                found[instruction.argval] = module, name
-    return found
+    return module_getattr, module_dir
 
 
 def _program_freezes() -> bool:
@@ -77,6 +65,7 @@ def import_uncollected(name: str) -> ModuleType:
     """Import a large package without garbage collections, which would find next to nothing.
 
     The new objects go straight to the oldest generation, unless the program uses ``gc.freeze``.
+    With a plain import, importing a cluster takes 1.12 times as long, and a start 1.07 times.
     """
     if name in sys.modules or not gc.isenabled():
         return import_module(name)
@@ -94,15 +83,28 @@ def load_exports(*packages: str) -> None:
     """Load everything that some packages export lazily."""
     for package in packages:
         import_module(package)
-        for source in lazy_imports(package).values():
-            _load(*source)
+        for name, module in _sources[package].items():
+            _load(module, name)
 
 
 class LazyFunction:
-    """Stands for a function whose module is imported at the first call or inspection."""
+    """Stands for a function whose module is imported at the first call or inspection.
+
+    If a function were loaded when it is looked up, a start would take 1.16 times as long.
+    """
 
     def __init__(self, module: str, name: str) -> None:
         self._source = module, name
+        self.__module__ = module
+
+    @property
+    def __doc__(self) -> str | None:  # type: ignore[override]
+        """Return the function's docstring."""
+        return _load(*self._source).__doc__
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        """Bind as a function does. This is also how ``help`` tells a function from data."""
+        return self if instance is None else MethodType(self, instance)
 
     def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
         """Call the function."""

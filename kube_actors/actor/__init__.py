@@ -61,7 +61,9 @@ from kube_actors.links import LinkQuality
 if TYPE_CHECKING:
     from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.actor.tcp": ["TcpConfig", "TcpNetwork", "Tls", "mutual_tls"]}
+    )
 
 ONE_FOR_ONE = Strategy.ONE_FOR_ONE
 ONE_FOR_ALL = Strategy.ONE_FOR_ALL

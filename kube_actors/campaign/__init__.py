@@ -28,7 +28,39 @@ if TYPE_CHECKING:
     from kube_actors.campaign.workers import Channel, Lost, StatefulPool, WorkerPool, run_in_order
     from kube_actors.delta_debugging import Minimized, minimize
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.campaign.checks": [
+                "Check",
+                "check_failure",
+                "find_unknown_name",
+                "read_checks",
+            ],
+            "kube_actors.campaign.corpus": ["Corpus", "State"],
+            "kube_actors.campaign.exemptions": [
+                "Exempted",
+                "Exemption",
+                "describe_exemptions",
+                "exemptions_to_data",
+            ],
+            "kube_actors.campaign.finding": ["Finding", "describe_exception"],
+            "kube_actors.campaign.helm": ["helm_environment"],
+            "kube_actors.campaign.logs": ["captured_logs"],
+            "kube_actors.campaign.recording": ["Recording", "RecordingError"],
+            "kube_actors.campaign.search": ["Budget", "Limit", "Round", "run_rounds"],
+            "kube_actors.campaign.seeds": ["parse_seeds"],
+            "kube_actors.campaign.vocabulary": ["Objects", "resource_problem", "suggestion"],
+            "kube_actors.campaign.workers": [
+                "Channel",
+                "Lost",
+                "StatefulPool",
+                "WorkerPool",
+                "run_in_order",
+            ],
+            "kube_actors.delta_debugging": ["Minimized", "minimize"],
+        },
+    )
 
 __all__ = [
     "Channel",

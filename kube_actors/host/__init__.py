@@ -73,7 +73,41 @@ if TYPE_CHECKING:
     )
     from kube_actors.host.user_namespace import as_real_user, enter_user_namespace
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.host.children": [
+                "LOST_STATUS",
+                "ReportingCommand",
+                "run_child",
+                "with_default_signals",
+            ],
+            "kube_actors.host.command_init": ["FORWARDED", "exit_code", "init_command"],
+            "kube_actors.host.outside": ["Child", "start_outside"],
+            "kube_actors.host.redirect": ["redirect_this_thread"],
+            "kube_actors.host.resolver": ["resolver_files"],
+            "kube_actors.host.time_skipping": [
+                "ShiftedClocks",
+                "adjust_clock",
+                "can_shift_now",
+                "coarse_jumps",
+                "is_skipping",
+                "links_changed",
+                "real_time_only",
+                "shifting_obstacle",
+                "skipped_time",
+                "skipping_obstacle",
+                "skipping_status",
+            ],
+            "kube_actors.host.user_ids": [
+                "has_other_ids",
+                "has_subordinate_ids",
+                "is_real_root",
+                "mapped_ranges",
+            ],
+            "kube_actors.host.user_namespace": ["as_real_user", "enter_user_namespace"],
+        },
+    )
 
 __all__ = [
     "FORWARDED",

@@ -76,4 +76,6 @@ __all__ = [
 if TYPE_CHECKING:
     from kube_actors.lab.serving import NodeClient, Rejected, connect, serve
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.lab.serving": ["NodeClient", "Rejected", "connect", "serve"]}
+    )

@@ -19,7 +19,10 @@ from kube_actors.network.veth_link import tether
 if TYPE_CHECKING:
     from kube_actors.network.interception import Interceptor, PacketRule, forward_delayed
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {"kube_actors.network.interception": ["Interceptor", "PacketRule", "forward_delayed"]},
+    )
 
 __all__ = [
     "start_counting",

@@ -23,7 +23,7 @@ from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_th
 if TYPE_CHECKING:
     from kube_actors.node.runtimes import ProcessRuntime
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(__name__, {"kube_actors.node.runtimes": ["ProcessRuntime"]})
 
 __all__ = [
     "BUILTIN_IMAGES",

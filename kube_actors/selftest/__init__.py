@@ -34,7 +34,33 @@ if TYPE_CHECKING:
     from kube_actors.selftest.shrink import Shrunk, shrink_schedule
     from kube_actors.selftest.variant import Variant, generating
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.campaign": ["Finding", "Recording"],
+            "kube_actors.selftest.campaign": ["Campaign", "replay_command", "run_campaign"],
+            "kube_actors.selftest.mutant": [
+                "Caught",
+                "Mutant",
+                "Patch",
+                "UnknownMutant",
+                "find_mutants",
+                "load_mutants",
+            ],
+            "kube_actors.selftest.scenario": [
+                "Run",
+                "Scenario",
+                "UnknownScenario",
+                "failures_as_findings",
+                "find_scenario",
+                "load_scenarios",
+                "register",
+            ],
+            "kube_actors.selftest.schedule": ["ScheduleError", "check_schedule", "parse_schedule"],
+            "kube_actors.selftest.shrink": ["Shrunk", "shrink_schedule"],
+            "kube_actors.selftest.variant": ["Variant", "generating"],
+        },
+    )
 
 __all__ = [
     "Campaign",

@@ -12,11 +12,20 @@ from kube_actors._base.compat_hooks import export_moved_names
 from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
+    from kube_actors.simulation import determinism
     from kube_actors.simulation.determinism import Nondeterminism
     from kube_actors.simulation.patching import Patch, inside
     from kube_actors.simulation.virtual_time import backend_options
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.simulation": ["determinism"],
+            "kube_actors.simulation.determinism": ["Nondeterminism"],
+            "kube_actors.simulation.patching": ["Patch", "inside"],
+            "kube_actors.simulation.virtual_time": ["backend_options"],
+        },
+    )
 
 __all__ = ["Nondeterminism", "Patch", "backend_options", "determinism", "inside"]
 

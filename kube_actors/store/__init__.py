@@ -116,7 +116,21 @@ if TYPE_CHECKING:
     )
     from kube_actors.store.disk import FileDisk
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.store.backup": [
+                "NotAMember",
+                "SavedSnapshot",
+                "decode_saved",
+                "disks_from_snapshot",
+                "encode_saved",
+                "prepare_rebuild",
+                "restore_directories",
+            ],
+            "kube_actors.store.disk": ["FileDisk"],
+        },
+    )
 
 __all__ = [
     "ActivateAlarm",

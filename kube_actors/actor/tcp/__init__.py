@@ -22,7 +22,13 @@ if TYPE_CHECKING:
     from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
     from kube_actors.actor.tcp.network import TcpNetwork
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.actor.tcp.config": ["TcpConfig", "Tls", "mutual_tls"],
+            "kube_actors.actor.tcp.network": ["TcpNetwork"],
+        },
+    )
 
 __all__ = [
     "BareStream",

@@ -30,7 +30,31 @@ if TYPE_CHECKING:
     from kube_actors.api.cel.validations import Validations
     from kube_actors.api.cel.values import Made
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.cel.checking": ["Variable"],
+            "kube_actors.api.cel.declarations": ["declared"],
+            "kube_actors.api.cel.devices": ["device_selector", "device_value"],
+            "kube_actors.api.cel.errors": [
+                "CelError",
+                "CostExceeded",
+                "EvaluationError",
+                "Refused",
+            ],
+            "kube_actors.api.cel.functions": [
+                "Authorizer",
+                "Decision",
+                "PathCheck",
+                "ResourceCheck",
+                "parse_version",
+            ],
+            "kube_actors.api.cel.program": ["Environment", "Outcome"],
+            "kube_actors.api.cel.types": ["BOOL", "DYN", "NULL", "STRING", "Type"],
+            "kube_actors.api.cel.validations": ["Validations"],
+            "kube_actors.api.cel.values": ["Made"],
+        },
+    )
 
 __all__ = [
     "Authorizer",

@@ -40,7 +40,9 @@ from kube_actors.api.manifest.value_limit import (
 if TYPE_CHECKING:
     from kube_actors.api.manifest.yaml_text import decode_yaml, dump_yaml
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.api.manifest.yaml_text": ["decode_yaml", "dump_yaml"]}
+    )
 
 __all__ = [
     "go_json",

@@ -14,6 +14,14 @@ if TYPE_CHECKING:
     from kube_actors.api.tables.table import to_table
     from kube_actors.api.tables.workloads import SCALES
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.tables.durations": ["human_duration"],
+            "kube_actors.api.tables.printer": ["Printer"],
+            "kube_actors.api.tables.table": ["to_table"],
+            "kube_actors.api.tables.workloads": ["SCALES"],
+        },
+    )
 
 __all__ = ["Printer", "SCALES", "human_duration", "to_table"]

@@ -23,7 +23,13 @@ if TYPE_CHECKING:
     from kube_actors.apiserver.audit.flags import AuditFlags
     from kube_actors.apiserver.audit.log_file import LogFile, LogLimits
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.apiserver.audit.flags": ["AuditFlags"],
+            "kube_actors.apiserver.audit.log_file": ["LogFile", "LogLimits"],
+        },
+    )
 
 __all__ = [
     "AuditAttributes",

@@ -18,7 +18,9 @@ from kube_actors.apiserver.http.server import Drain, connection_handler, serve
 if TYPE_CHECKING:
     from kube_actors.apiserver.http.websocket import as_request
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.apiserver.http.websocket": ["as_request"]}
+    )
 
 __all__ = [
     "ASGI",

@@ -21,7 +21,20 @@ if TYPE_CHECKING:
         watch_frame,
     )
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.apiserver.protobuf.decoder": ["decode", "load"],
+            "kube_actors.apiserver.protobuf.encoder": [
+                "encode",
+                "encode_openapi",
+                "envelope",
+                "envelope_head",
+                "message",
+                "watch_frame",
+            ],
+        },
+    )
 
 __all__ = [
     "MEDIA_TYPE",

@@ -22,7 +22,9 @@ from kube_actors.faults import UnknownTarget
 if TYPE_CHECKING:
     from kube_actors.cluster.faults.namespace_network import RealNetworkFaults
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.cluster.faults.namespace_network": ["RealNetworkFaults"]}
+    )
 
 __all__ = [
     "most_stores_failed",

@@ -39,7 +39,20 @@ if TYPE_CHECKING:
     from kube_actors.node.images.sources import Fetch
     from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.node.images.archives": ["load"],
+            "kube_actors.node.images.dockerfile": ["Stage", "read_dockerfile"],
+            "kube_actors.node.images.engines": ["has_engine"],
+            "kube_actors.node.images.entries": ["parse_images"],
+            "kube_actors.node.images.layers": ["BadImage"],
+            "kube_actors.node.images.owners": ["owned_root"],
+            "kube_actors.node.images.registry": ["pull"],
+            "kube_actors.node.images.sources": ["Fetch"],
+            "kube_actors.node.images.store": ["HeldImage", "ImageStore", "StoredImage"],
+        },
+    )
 
 __all__ = [
     "ARCHITECTURE",

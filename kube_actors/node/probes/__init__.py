@@ -25,7 +25,9 @@ from kube_actors.node.probes.thresholds import (
 if TYPE_CHECKING:
     from kube_actors.node.probes.handlers import run_hook, run_probe
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.node.probes.handlers": ["run_hook", "run_probe"]}
+    )
 
 __all__ = [
     "EAGER_S",

@@ -56,7 +56,18 @@ if TYPE_CHECKING:
     )
     from kube_actors.node.runtimes.properties import Properties, Property, PropertyViolation
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.node.runtimes.process": [
+                "ProcessRuntime",
+                "cpu_waits",
+                "disks_unavailable",
+                "namespaces_unavailable",
+            ],
+            "kube_actors.node.runtimes.properties": ["Properties", "Property", "PropertyViolation"],
+        },
+    )
 
 __all__ = [
     "ContainerConfig",

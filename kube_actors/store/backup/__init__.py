@@ -25,7 +25,25 @@ if TYPE_CHECKING:
         may_be_behind,
     )
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.store.backup.directories": [
+                "NotAMember",
+                "prepare_rebuild",
+                "restore_directories",
+            ],
+            "kube_actors.store.backup.salvage": ["salvage_snapshot"],
+            "kube_actors.store.backup.snapshot_file": [
+                "SAVED_PATTERN",
+                "SavedSnapshot",
+                "decode_saved",
+                "disks_from_snapshot",
+                "encode_saved",
+                "may_be_behind",
+            ],
+        },
+    )
 
 __all__ = [
     "SAVED_PATTERN",

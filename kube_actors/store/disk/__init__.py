@@ -45,7 +45,17 @@ if TYPE_CHECKING:
     from kube_actors.store.disk.snapshot_files import read_newest_snapshot
     from kube_actors.store.disk.wal import lock_directory, unlock_directory
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.store.disk.file_disk": ["FileDisk", "read_directory"],
+            "kube_actors.store.disk.formats": ["unreadable"],
+            "kube_actors.store.disk.frames": ["BadFrame", "TornTail", "pack_frame", "read_frames"],
+            "kube_actors.store.disk.preflight": ["reject_newer_files"],
+            "kube_actors.store.disk.snapshot_files": ["read_newest_snapshot"],
+            "kube_actors.store.disk.wal": ["lock_directory", "unlock_directory"],
+        },
+    )
 
 __all__ = [
     "read_directory",

@@ -21,7 +21,26 @@ if TYPE_CHECKING:
     from kube_actors.api.cel.admission.expressions import Expression, Variables, with_variables
     from kube_actors.api.cel.admission.type_checks import type_warnings
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.cel.admission.environments": [
+                "CONFIGURATION",
+                "OPERATIONS",
+                "POLICY",
+                "POLICY_WITH_PARAMS",
+                "WEBHOOK",
+                "with_objects",
+                "without_authorizer",
+            ],
+            "kube_actors.api.cel.admission.expressions": [
+                "Expression",
+                "Variables",
+                "with_variables",
+            ],
+            "kube_actors.api.cel.admission.type_checks": ["type_warnings"],
+        },
+    )
 
 __all__ = [
     "CONFIGURATION",

@@ -13,7 +13,9 @@ from kube_actors.api.cel.program.inline_budget import InlineBudgetExceeded, run_
 if TYPE_CHECKING:
     from kube_actors.api.cel.program.environment import Environment, Outcome, Program
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__, {"kube_actors.api.cel.program.environment": ["Environment", "Outcome", "Program"]}
+    )
 
 __all__ = [
     "Environment",

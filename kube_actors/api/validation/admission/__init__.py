@@ -16,7 +16,18 @@ if TYPE_CHECKING:
     )
     from kube_actors.api.validation.admission.webhooks import webhook_configuration
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.validation.admission.policies": [
+                "mutating_policy",
+                "policy_binding",
+                "validating_policy",
+                "validating_policy_binding",
+            ],
+            "kube_actors.api.validation.admission.webhooks": ["webhook_configuration"],
+        },
+    )
 
 __all__ = [
     "mutating_policy",

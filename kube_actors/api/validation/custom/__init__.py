@@ -21,7 +21,22 @@ if TYPE_CHECKING:
     )
     from kube_actors.api.validation.custom.warnings import custom_warnings
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.validation.custom.definitions": [
+                "definition",
+                "definition_status",
+                "definition_update",
+            ],
+            "kube_actors.api.validation.custom.objects": [
+                "at_path",
+                "custom_on_create",
+                "custom_on_update",
+            ],
+            "kube_actors.api.validation.custom.warnings": ["custom_warnings"],
+        },
+    )
 
 __all__ = [
     "at_path",

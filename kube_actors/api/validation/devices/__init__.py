@@ -17,7 +17,18 @@ if TYPE_CHECKING:
     )
     from kube_actors.api.validation.devices.slices import resource_slice
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.api.validation.devices.claims": [
+                "claim",
+                "claim_status",
+                "claim_template",
+                "device_class",
+            ],
+            "kube_actors.api.validation.devices.slices": ["resource_slice"],
+        },
+    )
 
 __all__ = [
     "claim",

@@ -31,7 +31,23 @@ if TYPE_CHECKING:
         evaluate_policies,
     )
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.apiserver.admission.policies.mutating": [
+                "MutatingPolicy",
+                "MutationDenial",
+                "check",
+                "misconfigured",
+                "mutate",
+            ],
+            "kube_actors.apiserver.admission.policies.validating": [
+                "ValidatingPolicy",
+                "Verdict",
+                "evaluate_policies",
+            ],
+        },
+    )
 
 
 def _compile_validating(policy: Object) -> "ValidatingPolicy":

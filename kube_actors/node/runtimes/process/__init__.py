@@ -25,7 +25,34 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes.process.stats import cpu_waits
     from kube_actors.node.runtimes.process.watch import GroupWatch
 else:
-    __getattr__ = lazy_exports(__name__)
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.node.runtimes.process.disks": ["disks_unavailable"],
+            "kube_actors.node.runtimes.process.group": [
+                "ProcessGroup",
+                "behind_shell",
+                "group_members",
+            ],
+            "kube_actors.node.runtimes.process.log_files": [
+                "FILE_BYTES_MAX",
+                "last_words",
+                "read_log",
+            ],
+            "kube_actors.node.runtimes.process.runtime": ["ProcessRuntime"],
+            "kube_actors.node.runtimes.process.sandbox": [
+                "Volumes",
+                "covering_prefix",
+                "namespaces_unavailable",
+                "oci_program",
+                "prefix_obstacle",
+                "sandbox_obstacle",
+                "sandbox_prefix",
+            ],
+            "kube_actors.node.runtimes.process.stats": ["cpu_waits"],
+            "kube_actors.node.runtimes.process.watch": ["GroupWatch"],
+        },
+    )
 
 __all__ = [
     "covering_prefix",
