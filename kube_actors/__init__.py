@@ -15,7 +15,7 @@ from kube_actors._base import compat_finder as _compat_finder
 if TYPE_CHECKING:
     from kube_actors.api import StatusError
     from kube_actors.client import Client
-    from kube_actors.client.remote import connect as connect
+    from kube_actors.client.remote import connect
     from kube_actors.cluster import (
         Cluster,
         FaultRule,
@@ -31,7 +31,8 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes import PropertyViolation
     from kube_actors.testing import BlockingCluster
 
-# Without ``connect``: it needs an extra, and ``import *`` must not.
+__version__ = "0.2.0"
+
 __all__ = [
     "BlockingCluster",
     "Client",
@@ -46,6 +47,7 @@ __all__ = [
     "PythonImage",
     "StatusError",
     "Timings",
+    "connect",
     "run",
 ]
 _PACKAGES = {
@@ -62,11 +64,21 @@ _compat_finder.install()
 
 def _load(name: str) -> Any:
     # Lazily: kube_actors.raft must be importable without an event loop or the other packages.
-    if name in __all__ or name in _PACKAGES:
-        from kube_actors._base.lazy import import_uncollected
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from kube_actors._base.dependencies import DependencyError, unavailable
+    from kube_actors._base.lazy import import_uncollected
 
+    try:
         return getattr(import_uncollected(f"{__name__}.{_PACKAGES.get(name, 'cluster')}"), name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    except DependencyError as error:
+        if name != "connect":
+            raise
+        return unavailable(name, error)  # ``import *`` and ``help`` must not need its extra.
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
 
 
 if not TYPE_CHECKING:  # Otherwise a type checker would accept any name.

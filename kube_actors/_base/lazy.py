@@ -98,7 +98,7 @@ class LazyFunction:
         self.__module__ = module
 
     @property
-    def __doc__(self) -> str | None:  # type: ignore[override]
+    def __doc__(self) -> Any:  # type: ignore[override]
         """Return the function's docstring."""
         return _load(*self._source).__doc__
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 __all__ = ["BlockingCluster", "World", "WorldBroken", "WorldSettings"]
 
 
-def __getattr__(name: str) -> Any:
+def _load(name: str) -> Any:
     # pytest imports the plugin in every run; import the simulator only on demand.
     if name == "BlockingCluster":
         from kube_actors.testing import blocking
@@ -36,3 +36,11 @@ def __getattr__(name: str) -> Any:
 
         return getattr(world, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
+
+
+if not TYPE_CHECKING:  # Otherwise a type checker would accept any name.
+    __getattr__ = _load

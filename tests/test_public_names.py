@@ -1,0 +1,92 @@
+"""``dir``, ``help``, ``import *`` and a type checker see every public name, lazy ones too."""
+
+import json
+import pkgutil
+import re
+import subprocess
+import sys
+from importlib import import_module
+from importlib.metadata import version
+from pathlib import Path
+
+import pytest
+
+import kube_actors
+from kube_actors._compat import moved_names
+from tests.test_dependencies import OPTIONAL
+
+ROOT = Path(__file__).parent.parent
+PUBLIC = [
+    "kube_actors",
+    "kube_actors.client.remote",
+    "kube_actors.plugins",
+    *(
+        each.name
+        for each in pkgutil.iter_modules(kube_actors.__path__, "kube_actors.")
+        if each.ispkg and "._" not in each.name
+    ),
+]
+NEED_AN_EXTRA = {f"kube_actors.{name}" for name in ("client.remote", "etcd", "grpc", "kwok")}
+
+# All packages are listed before any is documented, which loads its lazy names.
+LOOK = """
+import importlib, json, pydoc, re, sys
+blocked, packages = json.loads(sys.argv[1])
+sys.modules.update(dict.fromkeys(blocked))
+from kube_actors._compat import moved_names
+listed = {name: dir(importlib.import_module(name)) for name in packages}
+for name in packages:
+    text, starred, hidden = pydoc.plain(pydoc.render_doc(sys.modules[name])), {}, []
+    exec(f"from {name} import *", starred)
+    for each in set(sys.modules[name].__all__) - set(moved_names(name)):
+        is_shown = re.search(rf"^    (class |async )?{each}\\b", text, re.MULTILINE)
+        if not (each in listed[name] and each in starred and is_shown):
+            hidden.append(each)
+    print(json.dumps([name, sorted(hidden)]))
+"""
+WITHOUT_HTTPX = """
+import pydoc, sys
+sys.modules["httpx"] = None
+import kube_actors
+from kube_actors import *
+print(pydoc.plain(pydoc.render_doc(connect)))
+connect(context="staging")
+"""
+
+
+def test_the_version_is_that_of_the_distribution() -> None:
+    assert kube_actors.__version__ == version("kube-actors")
+
+
+@pytest.mark.system
+def test_dir_help_and_a_star_import_show_every_name_and_need_no_extra() -> None:
+    packages = [name for name in PUBLIC if name not in NEED_AN_EXTRA]
+    command = [sys.executable, "-c", LOOK, json.dumps([OPTIONAL, packages])]
+    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
+    assert dict(map(json.loads, done.stdout.splitlines())) == {name: [] for name in packages}
+
+
+@pytest.mark.system
+def test_connect_names_its_missing_extra_in_its_help_and_when_it_is_called() -> None:
+    command = [sys.executable, "-c", WITHOUT_HTTPX]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    remedy = "needs httpx: pip install 'kube-actors[operators]'"
+    assert remedy in done.stdout
+    assert re.search(rf"DependencyError: .*{re.escape(remedy)}\n$", done.stderr)
+
+
+@pytest.mark.system
+def test_mypy_knows_every_name_and_rejects_others(tmp_path: Path) -> None:
+    lines = []
+    for number, package in enumerate(PUBLIC):
+        names = [
+            name for name in import_module(package).__all__ if name not in moved_names(package)
+        ]
+        lines += [f"from {package} import {name} as {name}_{number}" for name in names]
+        lines.append(f"from {package} import misspelt as misspelt_{number}")
+    (tmp_path / "program.py").write_text("\n".join(lines))
+    # From the project's root, to reuse the cache of `make check`.
+    command = [sys.executable, "-m", "mypy", "--strict", str(tmp_path)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    errors = re.findall(r"program\.py:\d+: error: (.*?)(?:;.*)?  \[", done.stdout)
+    assert errors == [f'Module "{package}" has no attribute "misspelt"' for package in PUBLIC]
