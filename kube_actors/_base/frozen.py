@@ -6,7 +6,7 @@ slots at once. When anything else of attrs' is first looked up, attrs processes 
 written, without the methods that are not needed yet, and the result is copied over. If a version of
 attrs does not work with this, the decorators are plain attrs.
 
-With plain attrs, a start takes 1.45 times the CPU time (``benchmarks.cluster.against_checkout
+With plain attrs, a start takes 1.38 times the CPU time (``benchmarks.cluster.against_checkout
 --only start``, against a copy with that one change).
 """
 
