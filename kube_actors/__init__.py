@@ -8,6 +8,7 @@ store, and ``client`` the API client. ``apiserver``, ``controllers``, ``schedule
 and this package itself. ``testing`` is the pytest plugin, and ``cli`` the command line.
 """
 
+from importlib.util import find_spec as _find_spec
 from typing import TYPE_CHECKING, Any
 
 from kube_actors._base import compat_finder as _compat_finder
@@ -15,7 +16,7 @@ from kube_actors._base import compat_finder as _compat_finder
 if TYPE_CHECKING:
     from kube_actors.api import StatusError
     from kube_actors.client import Client
-    from kube_actors.client.remote import connect
+    from kube_actors.client.remote import connect as connect
     from kube_actors.cluster import (
         Cluster,
         FaultRule,
@@ -64,17 +65,11 @@ _compat_finder.install()
 
 def _load(name: str) -> Any:
     # Lazily: kube_actors.raft must be importable without an event loop or the other packages.
-    if name not in __all__:
+    if name not in __all__ and name not in _PACKAGES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from kube_actors._base.dependencies import DependencyError, unavailable
     from kube_actors._base.lazy import import_uncollected
 
-    try:
-        return getattr(import_uncollected(f"{__name__}.{_PACKAGES.get(name, 'cluster')}"), name)
-    except DependencyError as error:
-        if name != "connect":
-            raise
-        return unavailable(name, error)  # ``import *`` and ``help`` must not need its extra.
+    return getattr(import_uncollected(f"{__name__}.{_PACKAGES.get(name, 'cluster')}"), name)
 
 
 def __dir__() -> list[str]:
@@ -83,3 +78,5 @@ def __dir__() -> list[str]:
 
 if not TYPE_CHECKING:  # Otherwise a type checker would accept any name.
     __getattr__ = _load
+    if _find_spec("httpx") is None:  # ``import *`` and ``help`` must not need an extra.
+        __all__.remove("connect")

@@ -49,8 +49,8 @@ import pydoc, sys
 sys.modules["httpx"] = None
 import kube_actors
 from kube_actors import *
-print(pydoc.plain(pydoc.render_doc(connect)))
-connect(context="staging")
+print(pydoc.plain(pydoc.render_doc(kube_actors)))
+from kube_actors import connect
 """
 
 
@@ -67,11 +67,11 @@ def test_dir_help_and_a_star_import_show_every_name_and_need_no_extra() -> None:
 
 
 @pytest.mark.system
-def test_connect_names_its_missing_extra_in_its_help_and_when_it_is_called() -> None:
+def test_only_connect_itself_needs_its_extra() -> None:
     command = [sys.executable, "-c", WITHOUT_HTTPX]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     remedy = "needs httpx: pip install 'kube-actors[operators]'"
-    assert remedy in done.stdout
+    assert "class Cluster(" in done.stdout
     assert re.search(rf"DependencyError: .*{re.escape(remedy)}\n$", done.stderr)
 
 

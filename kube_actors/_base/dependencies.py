@@ -1,8 +1,6 @@
 """Errors about installed packages: a missing extra, or a library version that does not fit."""
 
-from collections.abc import Callable
 from importlib import import_module
-from typing import NoReturn
 
 
 class DependencyError(ImportError):
@@ -22,14 +20,3 @@ def require_extra(extra: str, feature: str, *modules: str) -> None:
             raise DependencyError(
                 f"{feature} needs {module}: pip install 'kube-actors[{extra}]'", name=module
             ) from error
-
-
-def unavailable(name: str, error: DependencyError) -> Callable[..., NoReturn]:
-    """Make a stand-in for a function whose extra is missing. A call raises ``error``."""
-
-    def function(*arguments: object, **keywords: object) -> NoReturn:
-        raise error
-
-    function.__name__ = function.__qualname__ = name
-    function.__doc__ = f"Not available: {error}"
-    return function

@@ -71,6 +71,9 @@ class Verbs:
 
         Raises ``UnknownKind``.
         """
+        return await self._kind(kind)
+
+    async def _kind(self, kind: Kind | str | type) -> Kind:
         if isinstance(kind, type):
             kind = resource_name(kind)
         try:
@@ -107,6 +110,9 @@ class Verbs:
             TypeError: ``obj`` or its metadata is not a mapping.
             ValueError: ``apiVersion`` or ``kind`` is missing.
         """
+        return await self._kind_of(obj)
+
+    async def _kind_of(self, obj: Mapping[str, Any]) -> Kind:
         for field in ("apiVersion", "kind"):
             if not isinstance(obj.get(field), str):
                 raise ValueError(f"Object {field!r} is missing")
@@ -193,7 +199,7 @@ class Verbs:
             StatusError: 404 if the object does not exist.
             ValueError: The class rejects the object.
         """
-        found = await self.kind(kind)
+        found = await self._kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(resourceVersion=resource_version)
         return from_object(kind, await self._call(ApiRequest("GET", path, query)))
@@ -252,7 +258,7 @@ class Verbs:
         """
         if isinstance(kind, type) and (limit or continue_):
             raise ValueError("a list of instances has no continue token: use items(), which pages")
-        found = await self.kind(kind)
+        found = await self._kind(kind)
         query = query_of(
             labelSelector=label_selector,
             fieldSelector=field_selector,
@@ -281,7 +287,7 @@ class Verbs:
 
         async def page(limit: int, token: str) -> Object:
             return await self.list(
-                await self.kind(kind),
+                await self._kind(kind),
                 namespace,
                 label_selector=label_selector,
                 field_selector=field_selector,
@@ -308,7 +314,7 @@ class Verbs:
             dry_run: Validate without persisting.
             validation: Unknown fields are dropped, or rejected with a 400 if this is "Strict".
         """
-        kind = await self.kind_of(obj)
+        kind = await self._kind_of(obj)
         path = path_of(kind, self._place(kind, namespace, obj))
         return await self._send("POST", path, obj, _writing(dry_run, validation))
 
@@ -332,7 +338,7 @@ class Verbs:
         Raises:
             StatusError: 409 if ``obj`` has an outdated resourceVersion.
         """
-        kind = await self.kind_of(obj)
+        kind = await self._kind_of(obj)
         name = obj.get("metadata", {}).get("name", "")
         path = object_path(kind, self._place(kind, None, obj), name, subresource)
         return await self._send("PUT", path, obj, _writing(dry_run, validation))
@@ -378,7 +384,7 @@ class Verbs:
         """
         if type == "apply" and validation == "Ignore":
             warn_ignored("validation='Ignore'", "server-side apply always rejects unknown fields")
-        found = await self.kind(kind)
+        found = await self._kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(fieldManager=manager, force=force)
         query += _writing(dry_run, "Strict" if type == "apply" else validation)
@@ -410,7 +416,7 @@ class Verbs:
         Returns:
             A Status, or the object if its removal is deferred.
         """
-        found = await self.kind(kind)
+        found = await self._kind(kind)
         options = delete_options(grace_period_s, propagation, uid, resource_version)
         path = object_path(found, self._place(found, namespace), name)
         return await self._send("DELETE", path, options)
@@ -429,7 +435,7 @@ class Verbs:
         """Delete all objects of a kind in one namespace that match the label and field
         selectors.
         """
-        found = await self.kind(kind)
+        found = await self._kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
         path = path_of(found, self._place(found, namespace))
@@ -521,7 +527,7 @@ class Verbs:
             return ApiRequest("GET", path_of(found, namespace), query, accept=accept)
 
         async def after_discovery() -> ApiRequest:
-            return request(await self.kind(kind))
+            return request(await self._kind(kind))
 
         try:
             return Watch(self.transport, request(self._known(kind)), credit=credit, kind=kind)

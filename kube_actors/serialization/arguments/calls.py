@@ -6,7 +6,7 @@ import reprlib
 import sys
 import warnings
 from collections import ChainMap, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from functools import cached_property, partial, wraps
@@ -120,19 +120,25 @@ def _report(problems: list[_Problem], error: Callable[[str], Exception]) -> None
 class _Parameter:
     def __init__(self, parameter: inspect.Parameter, annotation: Any) -> None:
         self.name, self.default, self.annotation = parameter.name, parameter.default, annotation
+        self.is_self = self.name == "self"
         self._kinds = kinds = alternatives(annotation)
         is_number = int in kinds or float in kinds
         self._is_seconds = is_number and (unit_of(self.name) == "s" or self.name == "seconds")
+        self._takes_words = Sequence[str] in kinds or tuple[str, ...] in kinds
         self._is_unsigned = is_number and not self.name.endswith(_SIGNED)
-        plain = {each for each in kinds if isinstance(each, type)} - {int, float}
-        if Any in kinds or any(get_args(each) == (str, Any) for each in kinds):
-            plain.add(dict)
-        self.plain = frozenset(plain)
+        self.plain = {each for each in kinds if isinstance(each, type)} - {int, float}
         """The classes whose instances need no check: nearly all calls have only such arguments."""
+        if Any in kinds or any(get_args(each) == (str, Any) for each in kinds):
+            self.plain.add(dict)
 
     def read(self, given: Any, problems: list[_Problem]) -> Any:
         """Return the value to pass on, and add to ``problems`` if it has one."""
-        if type(given) in self.plain or given is self.default:
+        kind = type(given)
+        if kind in self.plain or given is self.default or self.is_self:
+            return given
+        if (kind is int or kind is float) and kind in self._kinds and given >= 0:
+            return given
+        if kind is tuple and self._takes_words and all(type(each) is str for each in given):
             return given
         value = self._converted(given)
         fits = fit(value, self.annotation)
@@ -192,7 +198,7 @@ class _Signature:
         """Check quickly for a call in which every argument is of exactly an annotated class."""
         positional, named, _, _ = self._parameters
         for value, parameter in zip(args, positional, strict=False):
-            if type(value) not in parameter.plain and parameter.name != "self":
+            if type(value) not in parameter.plain and not parameter.is_self:
                 return False
         for name, value in keywords.items():
             if name not in named or type(value) not in named[name].plain:
