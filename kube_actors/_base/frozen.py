@@ -21,6 +21,7 @@ import attrs
 __all__ = ["define", "frozen", "mutable_subclass"]
 
 _FIELD: type = type(attrs.field())
+_FACTORY: type = type(attrs.Factory(list))
 _FIELD_OPTIONS = ("kw_only", "field_transformer")
 _WITHOUT_REPR = ("__eq__", "__ne__", "__hash__")
 _WITHOUT_EQ = ("__init__", "__attrs_attrs__", "__setattr__")
@@ -66,6 +67,8 @@ def _deferring(decorator: str, cls: type | None = None, /, **options: Any) -> An
     processed: list[type] = []
 
     def generate(name: str) -> Any:
+        if name == "__init__" and decorator == "frozen" and _only_stores(cls, options):
+            return _storing_init(cls, slotted)
         found = next((each for each in processed if name in vars(each)), None)
         if found is None or name == "__attrs_props__":  # That one records the options.
             processed.append(found := eager(**_unneeded(name, options)))
@@ -76,7 +79,36 @@ def _deferring(decorator: str, cls: type | None = None, /, **options: Any) -> An
     namespace |= {name: _Deferred(generate) if value else None for name, value in generated.items()}
     namespace["__slots__"] = tuple(s for s in (*fields, *extra_slots) if s not in inherited)
     namespace["__qualname__"] = cls.__qualname__
-    return type(cls.__name__, cls.__bases__, namespace)
+    slotted = type(cls.__name__, cls.__bases__, namespace)
+    return slotted
+
+
+def _only_stores(cls: type, options: dict[str, Any]) -> bool:
+    """Check that a class's ``__init__`` would do nothing but store its arguments."""
+    return (
+        cls.__bases__ == (object,)
+        and options.keys() <= {"eq", "order"}
+        and not any(name.startswith("__attrs_") for name in vars(cls))
+        and not any(name[0] == "_" for name in get_annotations(cls))
+        and not any(type(value) in (_FIELD, _FACTORY) for value in vars(cls).values())
+    )
+
+
+def _storing_init(cls: type, slotted: type) -> Any:
+    """Compile such an ``__init__`` from its text, as attrs would, but without the rest of its work.
+
+    Without this, a process's first boot takes 1.04 times the CPU time (``--only boot``).
+    """
+    fields, body = get_annotations(cls), vars(cls)
+    parameters = "".join(f", {name}" + f"=defaults[{name!r}]" * (name in body) for name in fields)
+    stores = "; ".join(f"_set_{name}(self, {name})" for name in fields)
+    names = {f"_set_{name}": vars(slotted)[name].__set__ for name in fields}
+    names |= {"defaults": body, "__name__": cls.__module__}
+    exec(f"def __init__(self{parameters}): {stores or 'pass'}", names)
+    init = names["__init__"]
+    init.__qualname__ = f"{cls.__qualname__}.__init__"
+    init.__annotations__ = {**fields, "return": None}
+    return init
 
 
 def _unneeded(name: str, options: dict[str, Any]) -> dict[str, bool]:
