@@ -18,6 +18,7 @@ from kube_actors.consensus.loader import (
 from kube_actors.consensus.node import LabError, Node, Request
 from kube_actors.consensus.ordering import LogReader, OrderSource, find_order
 from kube_actors.consensus.registers import Registers
+from kube_actors.consensus.rules import check_effects
 from kube_actors.consensus.shared_log import LOG_KEY
 
 __all__ = [
@@ -35,6 +36,7 @@ __all__ = [
     "Registers",
     "Request",
     "Status",
+    "check_effects",
     "describe_error",
     "find_order",
     "load_from_file",

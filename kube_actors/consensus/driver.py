@@ -11,7 +11,8 @@ import anyio
 from kube_actors.actor import Actor
 from kube_actors.actor.loop import Timer, running_library
 from kube_actors.consensus.interface import Effects
-from kube_actors.consensus.node import LabError, Node
+from kube_actors.consensus.node import Node
+from kube_actors.consensus.rules import check_effects
 from kube_actors.raft import Entry
 
 
@@ -62,13 +63,12 @@ class NodeDriver(ABC):
         node, clock = self.node, self.actor.clock
         out = Effects(self.actor.random, now_s=clock.steady())
         self.call(handler, out, *arguments)
+        check_effects(handler, out, node.nodes)
         for target, message in out.sends:
             if target == node.id:
                 self._queue(partial(self.handle, node.on_message, target, message))
-            elif target in node.nodes:
-                self.send(target, message)
             else:
-                raise LabError(f"{handler.__qualname__} sent to {target!r}; nodes are {node.nodes}")
+                self.send(target, message)
         for name, after_s in out.timers.items():
             if timer := self._timers.pop(name, None):
                 timer.cancel()

@@ -4,6 +4,7 @@ import inspect
 import logging
 import os
 import runpy
+import sys
 import traceback
 from collections.abc import Mapping
 from functools import cache
@@ -114,8 +115,8 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
         LabError: The protocol cannot be loaded, or an option is unknown or of the wrong type.
     """
     node = _find(source) if isinstance(source, str) else source
-    for name in (name for name in dir(node) if name.startswith("on_") or name == "status"):
-        handler = getattr(node, name)
+    for name in (name for name in vars(Node) if name.startswith("on_") or name == "status"):
+        handler = getattr(node, name, None)
         if inspect.iscoroutinefunction(handler) or inspect.isgeneratorfunction(handler):
             raise LabError(
                 f"{node.__name__}.{name} would never run: write it with `def`, without await or "
@@ -146,9 +147,15 @@ def _find(source: str) -> type[Node]:
 
 
 def load_from_file(path: str, name: str) -> Any:
-    """Run a user's file, and return what it defines as ``name``, or None. Raises LabError."""
+    """Run a user's file, and return what it defines as ``name``, or None. Raises LabError.
+
+    The file can import its neighbours.
+    """
     if not Path(path).is_file():
         raise LabError(f"{path}: no such file")
+    # As for a script, and for good: a handler may import too. Last, so that it hides no package.
+    if (directory := str(Path(path).resolve().parent)) not in sys.path:
+        sys.path.append(directory)
     try:
         return runpy.run_path(path).get(name)
     except Exception as error:

@@ -119,6 +119,8 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
 
 def _describe(bounds: "Bounds") -> str:
     counts = [f"{name} {count}" for name in _COUNTS if (count := getattr(bounds, name)) is not None]
+    if bounds.slow_disks:
+        counts.append("slow disks")
     if bounds.functions:
         counts.append(f"only {' and '.join(bounds.functions)}")
     return ", ".join([*counts, "ordered links" if bounds.ordered else "any order of delivery"])
@@ -143,6 +145,8 @@ def _print_coverage(result: "Exploration", deepen: bool) -> None:
         echo(f"{result.walks:,} random walks, {result.walk_steps:,} steps, no violation")
     if result.unanswered:
         echo(f"failed: no {' and no '.join(result.unanswered)} ever got a reply")
+    elif not result.has_replies:
+        echo("no pass: no request ever completed; allow more --timeouts, or give --requests 0")
     if result.bounds and result.bounds.requests == 1 and not deepen:
         echo("note: one request cannot show a stale read; add --requests 2")
 

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 _SIZES = {"nodes": "nodes", "clients": "clients", "keys": "keys", "duration": "duration_s"}
 """The field of ``Setup`` for each option that a seed draws unless it is given."""
 _DEFAULT_CPU_S = 50.0
+_NO_REPLY = "no-reply"
+"""The finding of a whole campaign, which no one run shows."""
 
 
 @click.command()
@@ -65,9 +67,15 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
         with find_mutant(given["mutant"])() if given["mutant"] else nullcontext():
             summary = _campaign(protocol, campaign, given)
         problem = _print_summary(summary, given["clients"])
+        is_default = not (campaign.seeds_given or campaign.time_s or campaign.interrupted)
+        if is_default and not problem and summary.seeds < len(campaign.seeds):
+            echo(
+                f"note: it stopped at {_DEFAULT_CPU_S:g} s of CPU time, which goes further on a "
+                f"fast or idle machine; --runs {len(campaign.seeds)} runs all seeds on any"
+            )
         if campaign.interrupted and not problem:
             problem = f"stopped early, after {summary.seeds:,} seeds without a violation"
-        if summary.finding is not None:
+        if summary.finding is not None and summary.finding.violation.invariant != _NO_REPLY:
             _print_finding(summary.finding)
             command = _save_finding(summary.finding, protocol, given, campaign.report)
             findings.append(summary.finding.to_finding(protocol, command))
@@ -132,7 +140,7 @@ def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -
 
 def _print_summary(summary: "Summary", clients: int | None) -> str | None:
     """Print the verdict, and return it if it is a failure."""
-    if (finding := summary.finding) is not None:
+    if (finding := summary.finding) is not None and finding.violation.invariant != _NO_REPLY:
         violation = finding.violation
         problem = f"seed {finding.seed} violates {violation.invariant} at {violation.time_s:.3f} s"
         echo_report(f"The smallest run found fails at {violation.time_s:.3f} s: {violation.text}")

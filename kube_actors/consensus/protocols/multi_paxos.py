@@ -38,12 +38,17 @@ class MultiPaxos(Node):
         self.promises: dict[int, Any] | None = None
         self.proposals: dict[int, tuple[Request | None, set[int]]] = {}
         self.log: list[Request | None] = []
+        self.outdated: set[int] = set()
         self.registers = Registers()
         self._reset_election_timer(out)
 
     def on_timer(self, out: Effects, name: str) -> None:
-        """Begin phase 1; or, as the leader, send heartbeats or repeat stalled proposals."""
-        if name == "election":
+        """Refuse old ballots, or begin phase 1; as the leader, send heartbeats or propose again."""
+        if name == "preempt":
+            for node in sorted(self.outdated):
+                out.send(node, ("preempted", self.promised))
+            self.outdated.clear()
+        elif name == "election":
             self.promised = ballot = (self.promised[0] + 1, self.id)
             self.leader = 0
             self.promises = {}
@@ -67,7 +72,7 @@ class MultiPaxos(Node):
             out.reject(request.id)
 
     def on_message(self, out: Effects, source: int, message: Any) -> None:
-        """Adopt a higher ballot, and ignore a message with a lower one."""
+        """Adopt a higher ballot. A proposer with a lower one is told so, once per heartbeat."""
         kind, ballot, *arguments = message
         if ballot > self.promised:
             self.promised = ballot
@@ -75,6 +80,10 @@ class MultiPaxos(Node):
             self.promises = None
         if ballot == self.promised:
             getattr(self, f"_{kind}")(out, source, *arguments)
+        elif kind in ("prepare", "accept", "heartbeat") and source != self.id:
+            if not self.outdated:
+                out.set_timer("preempt", self.options["heartbeat_s"])
+            self.outdated.add(source)
 
     def on_durable(self, out: Effects, token: Any) -> None:
         """Send the message that waited for a write."""
@@ -106,6 +115,12 @@ class MultiPaxos(Node):
         votes = tuple((slot, vote) for slot, vote in sorted(self.accepted.items()) if slot >= first)
         out.write((self.promised, None, None), ((source,), ("promise", self.promised, votes)))
         self._reset_election_timer(out)
+
+    def _preempted(self, out: Effects, source: int) -> None:
+        """Nothing is left to do: the higher ballot has ended this node's term as proposer.
+
+        Without this message, two leaders that cannot hear each other could each keep a minority.
+        """
 
     def _promise(self, out: Effects, source: int, accepted: Any) -> None:
         """Count a promise. With a majority, become the leader and propose the open slots again."""

@@ -49,6 +49,7 @@ def covers(wide: Bounds, narrow: Bounds) -> bool:
     return (
         all(getattr(wide, name) >= getattr(narrow, name) for name in _COUNTS)
         and (narrow.ordered or not wide.ordered)
+        and (wide.slow_disks or not narrow.slow_disks)
         and (wide.clients or math.inf) >= (narrow.clients or math.inf)
     )
 
@@ -106,9 +107,11 @@ class Deepening:
         if served and not self._failovers:
             extras = range(1, _FAILOVER_TIMEOUTS + 1)
             self._failovers = [evolve(bounds, timeouts=bounds.timeouts + extra) for extra in extras]
-        if states == self._parent_states[bounds]:
-            return
+        has_grown = states != self._parent_states[bounds]
         for name, wider in _widenings(bounds):
+            # A crash that changes nothing may still lose an unfinished write.
+            if not (has_grown or name == "slow_disks"):
+                continue
             is_allowed = name not in self._fixed and (served or name == "timeouts")
             if is_allowed and wider not in self._parent_states:
                 self._parent_states[wider] = states
@@ -126,5 +129,7 @@ class Deepening:
 def _widenings(bounds: Bounds) -> Iterator[tuple[str, Bounds]]:
     for name in _COUNTS:
         yield name, evolve(bounds, **{name: getattr(bounds, name) + 1})
+    if bounds.crashes:  # Without one, a late sync is no more than a late message.
+        yield "slow_disks", evolve(bounds, slow_disks=True)
     yield "ordered", evolve(bounds, ordered=False)
     yield "clients", evolve(bounds, clients=None)

@@ -46,6 +46,7 @@ class Exploration:
         walk_steps: Their steps in all.
         unanswered: The kinds of request that never got a reply; empty with fixed, explicit bounds.
         eventually: The names of the eventually properties that were checked.
+        has_replies: False if clients sent requests, and none of them ever completed.
     """
 
     states: int
@@ -64,11 +65,12 @@ class Exploration:
     walk_steps: int = 0
     unanswered: tuple[str, ...] = ()
     eventually: tuple[str, ...] = ()
+    has_replies: bool = True
 
     @property
     def passed(self) -> bool:
         """True if the search or the walks ended as planned, and found nothing wrong or missing."""
-        has_failed = self.violation or self.unreachable or self.unanswered
+        has_failed = self.violation or self.unreachable or self.unanswered or not self.has_replies
         return not has_failed and self.incomplete in ("", _SAMPLED)
 
     @property
@@ -113,7 +115,8 @@ def explore(
         symmetry: Count states that differ only by a renaming of the nodes as one.
         exact: Compare whole states instead of fingerprints, which takes more memory.
         mutant: The name of a mutant of Raft's rules to inject.
-        slow_disks: Finishing a write is a step, and a crash loses unfinished writes.
+        slow_disks: Finishing a write is a step, and a crash loses unfinished writes. Deepening
+            and walks without ``bounds`` try that by themselves.
         poll: Called now and then. If it returns a reason, the search gives up.
         deepen: Widen a protocol's bounds for two thirds of ``limits.time_s``, which is then a
             minute by default, and take random walks for the rest.
@@ -167,16 +170,21 @@ def _search(
     )
     if bounds:
         fixed |= {"ordered", "clients"}
+    wide = [walk_bounds(first, fixed)]
+    if searcher.start.subject.slow_disks:
+        fixed.add("slow_disks")
+    elif wide[0].crashes:
+        wide.append(evolve(wide[0], slow_disks=True))
     if deepen:
         searcher.time_share = 1.0 if walks == 0 else _SEARCH_SHARE
         limit = searcher.deepen(first, fixed)
         if walks is None:
             walks = sys.maxsize if searcher.stopped else _CONCLUSIVE_WALKS
         if not searcher.violation:
-            searcher.walk(walk_bounds(first, fixed), walks, seed)
+            searcher.walk(wide, walks, seed)
         return "" if searcher.served else limit
     if walks:
-        searcher.walk(None if is_model else bounds or walk_bounds(first, fixed), walks, seed)
+        searcher.walk([bounds] if bounds or is_model else wide, walks, seed)
         return _SAMPLED if searcher.walks else searcher.stopped
     if bounds or is_model:
         return searcher.search(bounds)
@@ -236,13 +244,14 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         examples=searcher.examples,
         bounds=bounds,
         exact=searcher.is_exact,
-        caveats=_caveats(searcher.start),
+        caveats=_caveats(searcher.start) + _disk_caveat(searcher, deepen),
         memory_bytes=searcher.progress.memory_bytes,
         completed={bounds: search.states for bounds, search in searcher.completed.items()},
         walks=searcher.walks,
         walk_steps=searcher.walk_steps,
         unanswered=tuple(searcher.unanswered or ()) if checks_replies and is_conclusive else (),
         eventually=tuple(searcher.eventually),
+        has_replies=searcher.has_replies,
     )
 
 
@@ -257,3 +266,16 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
     if driver.draws.chose and not issubclass(driver.node_class, RaftTimers):
         caveats.append("the protocol draws from out.random, and only one outcome was tried")
     return tuple(caveats)
+
+
+def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
+    """Say if a protocol writes, but no crash in the searches could lose a write."""
+    start, searched = searcher.start, [*searcher.completed, searcher.bounds]
+    if isinstance(start.machine, ModelMachine) or not start.machine.driver.has_written:
+        return ()
+    crashing = [bounds for bounds in searched if bounds and bounds.crashes]
+    if searcher.violation or start.subject.slow_disks or (deepen and searcher.walks > 1):
+        return ()
+    if any(bounds.slow_disks for bounds in crashing) or not (crashing or deepen):
+        return ()
+    return ("every write was synced at once, so no crash lost one; --slow-disks includes that",)

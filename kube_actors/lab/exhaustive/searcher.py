@@ -1,7 +1,8 @@
 """Runs the searches and walks of one call of ``explore``, and collects what they find."""
 
 import time
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import cached_property
 from itertools import chain, islice
 from random import Random
 from typing import Any, Final
@@ -20,7 +21,7 @@ from kube_actors.lab.exhaustive.visited import Visited
 from kube_actors.lab.exhaustive.walks import successors, walk
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.models import Model
-from kube_actors.lab.stepper import ModelMachine, Step, Stepper, Trace
+from kube_actors.lab.stepper import ModelMachine, Step, Stepper, Trace, with_slow_disks
 from kube_actors.lab.untimed import check_invariants, freeze
 
 WALK_STEPS: Final = 150
@@ -36,6 +37,7 @@ class Searcher:
         completed: The progress of each complete search whose bounds no other one covers.
         unanswered: The kinds of request that have got no reply in any state.
         served: A complete search has seen a reply to every kind of request.
+        has_replies: Some state has a reply, or the runs have no requests to answer.
         stopped: Why the time limit or the caller ended the current phase.
         end: The stepper at the end of the counterexample.
     """
@@ -56,7 +58,7 @@ class Searcher:
         self._exact = exact
         self._began_s = time.monotonic()
         self._memory_before = resident_bytes()
-        self._transitions: dict[bool, Transitions] = {}
+        self._transitions: dict[tuple[bool, bool], Transitions] = {}
         self.time_share = 1.0
         self.stopped = ""
         self.progress = Progress(0, 0, 0, 0)
@@ -65,7 +67,7 @@ class Searcher:
         self.examples: dict[str, Trace | None] = {}
         self.eventually: list[str] = []
         self.unanswered: list[str] | None = None
-        self.served = False
+        self.served = self.has_replies = False
         self.is_exact = True
         self.walks = self.walk_steps = self._earlier_states = 0
         self.violation: Violation | None = None
@@ -124,18 +126,19 @@ class Searcher:
                 limit = reason
         return self.stopped or limit
 
-    def walk(self, bounds: Bounds | None, walks: int, seed: int) -> None:
-        """Take random walks until one has a violation, and shrink that one."""
+    def walk(self, bounds: Sequence[Bounds | None], walks: int, seed: int) -> None:
+        """Take random walks, in each of ``bounds`` in turn, up to a violation; shrink that one."""
         self.time_share = 1.0
         self.stopped = ""
         for number in range(walks):
             if number % _WALKS_PER_CACHE == 0:
                 self._transitions.clear()
-                model = self._model(bounds)
-                liveness = Liveness(model)
+                models = [(model := self._model(each), Liveness(model)) for each in bounds]
             memory = max(0, resident_bytes() - self._memory_before)
             if self.violation or self._poll(Progress(self.walk_steps, 0, 0, memory)):
                 return
+            model, liveness = models[number % len(bounds)]
+            self.bounds = bounds[number % len(bounds)]
             self._walk_once(model, liveness, Random(f"{seed} {number}"))
             self._record_replies(model)
 
@@ -172,19 +175,26 @@ class Searcher:
         Searches with and without crashes have separate caches of transitions, since only the former
         keep the nodes' disks.
         """
-        machine = self.start.machine
+        machine = self._start(bounds).machine
         self.bounds = bounds
         if isinstance(machine, ModelMachine):
             model = machine.model
         else:
             assert bounds is not None
-            crashes = bounds.crashes > 0
-            self._transitions.setdefault(crashes, Transitions(machine.driver, keeps_disks=crashes))
-            model = Space(self._transitions[crashes], bounds)
+            key = bounds.crashes > 0, bounds.slow_disks
+            self._transitions.setdefault(key, Transitions(machine.driver, keeps_disks=key[0]))
+            model = Space(self._transitions[key], bounds)
         for holds in model.sometimes:
             self.examples.setdefault(holds.__name__, None)
         self.eventually = [holds.__name__ for holds in model.eventually]
         return model
+
+    def _start(self, bounds: Bounds | None) -> Stepper:
+        return self._slow_start if bounds and bounds.slow_disks else self.start
+
+    @cached_property
+    def _slow_start(self) -> Stepper:
+        return with_slow_disks(self.start)
 
     def _poll(self, progress: Progress) -> str | None:
         total = evolve(progress, states=self._earlier_states + progress.states)
@@ -196,10 +206,14 @@ class Searcher:
 
     def _record_replies(self, model: Model) -> bool:
         """Update ``unanswered``; return True if every kind of request got a reply in ``model``."""
-        if not isinstance(model, Space) or not model.bounds.requests:
+        if (
+            not isinstance(model, Space)
+            or not model.bounds.requests
+            or model.transitions.driver.node_class.on_request is Node.on_request
+        ):
+            self.has_replies = True
             return True
-        if model.transitions.driver.node_class.on_request is Node.on_request:
-            return True
+        self.has_replies |= bool(model.answered)
         waiting = model.functions if self.unanswered is None else self.unanswered
         self.unanswered = [function for function in waiting if function not in model.answered]
         return model.answered.issuperset(model.functions)
@@ -226,7 +240,7 @@ class Searcher:
 
     def _replay(self, model: Model, steps: Iterable[Any]) -> Stepper:
         """Take the steps of a path in a stepper, which runs the handlers and the checkers anew."""
-        stepper = self.start.branch()
+        stepper = self._start(model.bounds if isinstance(model, Space) else None).branch()
         try:
             for step in steps:
                 if isinstance(model, Space):

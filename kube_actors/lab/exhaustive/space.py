@@ -43,6 +43,7 @@ class Bounds:
         ordered: Each link delivers in the order sent, as TCP does.
         functions: The kinds of request; by default ``read`` and ``write``.
         clients: How many requests may wait for their outcome at once; None for no bound.
+        slow_disks: Finishing a write is a step of its own, and a crash loses unfinished writes.
     """
 
     timeouts: int = 1
@@ -54,6 +55,7 @@ class Bounds:
     ordered: bool = False
     functions: tuple[str, ...] = ()
     clients: int | None = None
+    slow_disks: bool = False
 
     def __attrs_post_init__(self) -> None:
         if self.clients is not None and self.clients < 1:

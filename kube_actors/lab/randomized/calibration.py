@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.consensus import Effects, LabError, Protocol, Request, Status
 from kube_actors.faults import Crash, Entry, Fault, Kill, Partition, RunSetup, Schedule
+from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.recorder import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
@@ -33,6 +34,7 @@ class Profile:
         takes_five: It also works with five nodes.
         takes_keys: It also works with several keys.
         takes_four: It also works with four nodes.
+        left_out: A sentence for each size that a probe ruled out, or violation that one saw.
     """
 
     timeout_s: float
@@ -43,6 +45,7 @@ class Profile:
     takes_five: bool
     takes_keys: bool = False
     takes_four: bool = False
+    left_out: tuple[str, ...] = ()
 
 
 def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> Profile:
@@ -57,8 +60,15 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
     kinds = tuple(sorted(kind for kind, _ in probe.kinds.most_common(_KINDS_MAX)))
     response_s = max(map(median, probe.responses_s.values()), default=0.0)
     light_load = _light_load(max(timeout_s, response_s), timeouts=8)
-    takes_five = "nodes" in vary and _takes_five(protocol, setup, light_load)
-    four_nodes = evolve(light_load, nodes=4, to_leaders=0.5)
+    sizes = _Sizes(protocol, setup, light_load)
+    takes_five = "nodes" in vary and sizes.takes_nodes(5)
+    takes_four = takes_five and sizes.takes_nodes(4)
+    takes_keys = "keys" in vary and sizes.takes_keys()
+    seen = (
+        [f"a run that measured the protocol saw {_summary(probe.violation)}"]
+        if probe.violation
+        else []
+    )
     return Profile(
         timeout_s,
         response_s,
@@ -66,8 +76,9 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
         acknowledgements=tuple(kind for kind in kinds if kind in probe.responses) or kinds,
         elects=bool(probe.failovers_s),
         takes_five=takes_five,
-        takes_four=takes_five and bool(_served_requests(protocol, setup, four_nodes)),
-        takes_keys="keys" in vary and _takes_keys(protocol, setup, light_load),
+        takes_four=takes_four,
+        takes_keys=takes_keys,
+        left_out=(*sizes.left_out, *seen),
     )
 
 
@@ -83,31 +94,62 @@ def _light_load(scale_s: float, timeouts: int) -> RunSetup:
     )
 
 
-def _served_requests(protocol: Protocol, setup: Setup, *faults: Fault) -> list[Request]:
-    """Return the requests that a run completes; none if anything goes wrong in it."""
-    try:
-        outcome = simulate(protocol, 0, Schedule(Entry(0, fault) for fault in faults), setup)
-    except LabError:
-        return []
-    if outcome.violation:
-        return []
-    return [operation.request for operation in outcome.operations if operation.outcome == "ok"]
+def _summary(violation: Violation) -> str:
+    headline = violation.text.partition("\n")[0]
+    return f"a violation of {violation.invariant} ({headline})"
 
 
-def _takes_five(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
-    """Test that five nodes serve requests, and that the quorum is not fixed at two."""
-    five_nodes = evolve(light_load, nodes=5, to_leaders=0.5)
-    served_by_two = _served_requests(protocol, setup, five_nodes, Kill("node/3,node/4,node/5"))
-    has_fixed_quorum = any(request.function == "write" for request in served_by_two)
-    return not has_fixed_quorum and bool(_served_requests(protocol, setup, five_nodes))
+class _Sizes:
+    """Tries other sizes in single runs. Many protocols are written for three nodes and one key."""
 
+    def __init__(self, protocol: Protocol, setup: Setup, light_load: RunSetup) -> None:
+        self._protocol, self._setup, self._load = protocol, setup, light_load
+        self.left_out: list[str] = []
 
-def _takes_keys(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
-    """Test that a protocol keeps keys apart; many implement a single register."""
-    served = _served_requests(
-        protocol, setup, evolve(light_load, keys=3, clients=4, think_s=light_load.think_s / 3)
-    )
-    return len(served) >= 3 * _REPLIES and len({request.key for request in served}) == 3
+    def takes_nodes(self, count: int) -> bool:
+        """Test that so many nodes serve requests; for five, also that two of them cannot write."""
+        try:
+            self._protocol.validate(count)
+        except LabError:
+            return False  # The protocol has said so itself.
+        load = evolve(self._load, nodes=count, to_leaders=0.5)
+        served, problem = self._run(load)
+        problem = problem or ("" if served else "no reply")
+        if count == 5 and not problem:
+            served, problem = self._run(load, Kill("node/3,node/4,node/5"))
+            if any(request.function == "write" for request in served):
+                problem = "two nodes complete a write"
+        if problem:
+            sizes = "4 or 5" if count == 5 else str(count)
+            self.left_out.append(
+                f"no seed has {sizes} nodes, since a run with {count} saw {problem}; "
+                f"--nodes {count} includes them, and `validate` can reject that size"
+            )
+        return not problem
+
+    def takes_keys(self) -> bool:
+        """Test that the protocol keeps keys apart."""
+        served, problem = self._run(
+            evolve(self._load, keys=3, clients=4, think_s=self._load.think_s / 3)
+        )
+        if not problem and (len(served) < 3 * _REPLIES or len({each.key for each in served}) < 3):
+            problem = "too few replies"
+        if problem:
+            self.left_out.append(
+                f"no seed has several keys, since a run with 3 saw {problem}; --keys 3 includes "
+                "them, and --keys 1 says that there is only one"
+            )
+        return not problem
+
+    def _run(self, *faults: Fault) -> tuple[list[Request], str]:
+        """Return the requests that a run completes, and what went wrong in it."""
+        schedule = Schedule(Entry(0, fault) for fault in faults)
+        try:
+            outcome = simulate(self._protocol, 0, schedule, self._setup)
+        except LabError as error:
+            return [], f"an error ({error})"
+        served = [each.request for each in outcome.operations if each.outcome == "ok"]
+        return served, _summary(outcome.violation) if outcome.violation else ""
 
 
 class _Probe(Watcher):
@@ -128,7 +170,7 @@ class _Probe(Watcher):
         self.first_reply_s = 0.0
         self.kinds: Counter[str] = Counter()
         self.responses: set[str] = set()
-        self._simulation.run(Schedule(), self)
+        self.violation = self._simulation.run(Schedule(), self).violation
 
     @property
     def timer_s(self) -> float:

@@ -85,11 +85,13 @@ class Summary:
     Attributes:
         stalled: The seeds in which no request completed after the last fault had ended. Unless the
             protocol sets ``recovers`` to False, that is a finding instead.
-        unanswered: The kinds of request that were sent often, and got no reply in any seed.
+        unanswered: The kinds of request that were sent often, and got no reply in any seed. That
+            is a finding too, as is a campaign without any reply.
         cpu_s: The CPU time of the runs, in all processes.
         variants: The number of runs that branched off an earlier one, besides the ``seeds``.
         states: The number of abstract states that the runs reached.
-        unchecked: A sentence for each liveness check that the protocol turned out not to promise.
+        unchecked: A sentence for each size that the search left out, and each liveness check that
+            the protocol turned out not to promise.
     """
 
     seeds: int = 0
@@ -172,6 +174,7 @@ def run_seeds(
         except KeyboardInterrupt:  # The caller has the summary from ``on_seed``.
             summary.finding = campaign.counterexample(task, result.schedule, 0)
             raise
+    summary.finding = summary.finding or campaign.lack_of_replies()
     return summary
 
 
@@ -248,7 +251,8 @@ class _Campaign:
         self._corpus: Corpus[Branch] = Corpus(FAMILIES, self._random)
         self._variant_steps = 0
         self._excuses: Counter[str] = Counter()
-        self.summary = Summary()
+        self.summary = Summary(unchecked=self._profile.left_out)
+        self._first: tuple[_Task, Schedule] | None = None
 
     def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
         """Yield rounds until each seed is recorded. They grow, to keep many workers busy."""
@@ -329,6 +333,7 @@ class _Campaign:
     def record(self, task: _Task, result: _Result) -> None:
         """Add a run's result to the summary, and its states to the corpus."""
         summary = self.summary
+        self._first = self._first or (task, result.schedule)
         attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
         summary.evidence.add(result.evidence)
         summary.seeds += not task.is_variant
@@ -341,7 +346,7 @@ class _Campaign:
             summary.stalled += (task.seed,)
         if result.excuse:
             self._excuses[result.excuse] += 1
-            summary.unchecked = tuple(REASONS[excuse] for excuse in self._excuses)
+            summary.unchecked = (*self._profile.left_out, *map(REASONS.__getitem__, self._excuses))
         if self._excuses[CATCH_UP]:
             summary.evidence.checked.discard(CATCH_UP)
         self._sent += result.sent
@@ -370,17 +375,33 @@ class _Campaign:
         seed, mix = task.seed, task.mix
         shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s, self._shared).run(mix)
         assert outcome.violation is not None
-        details = replay(protocol, seed, shrunk, setup, outcome.violation.time_s)
+        return self._recorded(task, outcome.violation, original, shrunk)
+
+    def lack_of_replies(self) -> Counterexample | None:
+        """Return a finding, with the first run, if the runs had no reply to check."""
+        summary = self.summary
+        is_silent = self._setup.clients and not summary.completed
+        if self._first is None or not (is_silent or summary.unanswered):
+            return None
+        kinds = "request" if is_silent else " or ".join(summary.unanswered)
+        task, schedule = self._first
+        end_s = overrides_of(schedule).duration_s or self._setup.duration_s
+        violation = Violation("no-reply", f"no {kinds} got a reply in any seed", end_s)
+        return self._recorded(task, violation, schedule, schedule)
+
+    def _recorded(
+        self, task: _Task, violation: Violation, original: Schedule, shrunk: Schedule
+    ) -> Counterexample:
+        protocol, seed = self._protocol, task.seed
+        details = replay(protocol, seed, shrunk, self._setup, violation.time_s)
         defaults = protocol.node.defaults
-        nodes = len(outcome.statuses)
+        nodes = len(details.outcome.statuses)
         options = {
             name: value for name, value in protocol.options.items() if value != defaults[name]
         }
         subject = Subject(protocol.node, nodes, options, slow_disks=True, recorded=True)
         trace = Trace(subject, details.steps)
-        return Counterexample(
-            seed, outcome.violation, original, shrunk, details, trace, task.is_variant
-        )
+        return Counterexample(seed, violation, original, shrunk, details, trace, task.is_variant)
 
     def _trial(self, task: _Task) -> Trial:
         protocol, schedule = self._protocol, self._schedule

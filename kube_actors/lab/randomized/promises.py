@@ -27,12 +27,16 @@ REASONS: Final = {
 }
 _SEEDS: Final = range(3)
 _MISSED: Final = 2
+_LIVENESS: Final = ("progress", CATCH_UP)
 
 
 def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float) -> str:
-    """Return the key of ``REASONS`` that excuses the violation of a generated run, or ""."""
+    """Return the key of ``REASONS`` that excuses the violation of a generated run, or "".
+
+    A control run that violates safety excuses nothing.
+    """
     violation = trial.outcome.violation
-    if violation is None or violation.invariant not in ("progress", CATCH_UP):
+    if violation is None or violation.invariant not in _LIVENESS:
         return ""
     overrides = overrides_of(trial.schedule)
     if violation.invariant == CATCH_UP and protocol.node.catches_up is not True:
@@ -40,7 +44,10 @@ def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float)
         brief = evolve(overrides, duration_s=12 * timeout_s, recovery_s=overrides.recovery_s / 4)
         for fault in (faults.Partition, faults.Kill):
             runs = (Simulation(protocol, seed, setup, brief) for seed in _SEEDS)
-            if sum(_Absence(run, fault, node).stays_behind() for run in runs) > 1:
+            seen = [_Absence(run, fault, node).violated() for run in runs]
+            if not {*seen} <= {"", *_LIVENESS}:
+                return ""
+            if seen.count(CATCH_UP) > 1:
                 return CATCH_UP
     entries = trial.schedule.entries
     if cuts := [entry.fault for entry in entries if isinstance(entry.fault, faults.ResidualCut)]:
@@ -51,8 +58,9 @@ def unpromised(protocol: Protocol, setup: Setup, trial: Trial, timeout_s: float)
         fresh = evolve(overrides, duration_s=3 * timeout_s)
         for control in (isolations, cuts):
             schedule = Schedule(Entry(0, fault) for fault in (fresh, *control))
-            if any(simulate(protocol, seed, schedule, setup).violation for seed in _SEEDS):
-                return LASTING_CUT
+            for seed in _SEEDS:
+                if found := simulate(protocol, seed, schedule, setup).violation:
+                    return LASTING_CUT if found.invariant in _LIVENESS else ""
     return ""
 
 
@@ -68,10 +76,10 @@ class _Absence(Watcher):
         self._entry: Entry | None = None
         self._next_commit: float = _MISSED
 
-    def stays_behind(self) -> bool:
-        """Run, and return True if some replica does not catch up."""
+    def violated(self) -> str:
+        """Run, and return the invariant that is violated, or ""."""
         violation = self._simulation.run(Schedule(), self).violation
-        return violation is not None and violation.invariant == CATCH_UP
+        return violation.invariant if violation else ""
 
     def on_status(self, node: int, status: Status) -> None:
         """Begin the fault after the first commits, and end it after the next."""

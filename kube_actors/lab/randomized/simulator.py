@@ -15,6 +15,7 @@ from kube_actors.consensus import (
     Protocol,
     Request,
     Status,
+    check_effects,
     describe_error,
     locate,
 )
@@ -31,13 +32,13 @@ from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.guards import handler_watchdog
 from kube_actors.lab.randomized.checkers import Agreement
 from kube_actors.lab.randomized.clients import Clients, Operation
+from kube_actors.lab.randomized.disk import CopyingDisk, as_written
 from kube_actors.lab.randomized.overrides import NO_OVERRIDES, apply_overrides, overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.stalls import describe_stall
 from kube_actors.lab.untimed import check_invariant
 from kube_actors.simulation.protocol import (
     MEMBERSHIP,
-    Disk,
     Host,
     Injector,
     Runner,
@@ -48,7 +49,6 @@ from kube_actors.simulation.protocol import (
 
 ATTEMPTS_PER_NODE: Final = 20
 """So many requests fail by chance once in 10^9 runs, if only one node can serve them."""
-_NUMBER: Final = (int, float)
 
 
 @frozen
@@ -130,7 +130,7 @@ class Simulation(Runner):
     ) -> None:
         setup = apply_overrides(setup, overrides)
         seed = seed + (overrides.salt << 64)
-        disks = {number: Disk() for number in setup.ids}
+        disks = {number: CopyingDisk() for number in setup.ids}
         # The nodes, the environment and the clients each get a random stream of their own.
         super().__init__(disks, Random(3 * seed + 1), setup.link_s, setup.disk_s)
         self.protocol = protocol
@@ -345,7 +345,9 @@ class Simulation(Runner):
                 watcher.on_handled(host.id, handler, cause, out)
         if returned is not None or not isinstance(status, Status):
             raise _misuse_error(handler, returned, node)
-        self._validate(handler, out)
+        check_effects(handler, out, self.hosts)
+        if out.writes:
+            out.writes = [(as_written(record), token) for record, token in out.writes]
         self.carry_out(host, out)
         if watcher:
             watcher.on_status(host.id, status)
@@ -355,17 +357,6 @@ class Simulation(Runner):
             for invariant in self.protocol.node.invariants:
                 if problem := check_invariant(invariant, self._nodes):
                     raise self._violated(invariant.__name__, problem, host)
-
-    def _validate(self, handler: object, out: Effects) -> None:
-        """Raise LabError if a handler sent to an unknown node or set a timer to an invalid time."""
-        for target, _ in out.sends:
-            if type(target) is not int or target not in self.hosts:
-                nodes = self.setup.ids
-                raise LabError(f"{locate(handler)} sent to {target!r}; the nodes are {nodes}")
-        for name, after_s in out.timers.items():
-            is_duration = isinstance(after_s, _NUMBER) and 0 <= after_s < math.inf
-            if not is_duration and after_s is not None:
-                raise LabError(f"{locate(handler)} set the timer {name!r} to {after_s!r} seconds")
 
     def answer(self, host: Host, out: Effects) -> None:
         """Carry a handler's replies and rejections to the clients."""

@@ -9,7 +9,7 @@ The shrinker of traces is here too.
 from kube_actors.lab.stepper.guard import guarded
 from kube_actors.lab.stepper.machines import GroupState, ModelMachine
 from kube_actors.lab.stepper.shrinker import shrink_trace
-from kube_actors.lab.stepper.stepper import Moment, Stepper
+from kube_actors.lab.stepper.stepper import Moment, Stepper, with_slow_disks
 from kube_actors.lab.stepper.steps import Step, parse_step
 from kube_actors.lab.stepper.trace import Trace
 
@@ -19,6 +19,7 @@ __all__ = [
     "Moment",
     "Step",
     "Stepper",
+    "with_slow_disks",
     "Trace",
     "guarded",
     "parse_step",

@@ -352,3 +352,14 @@ class Stepper:
         request_id = next_request_id(self._state())
         self.step(str(step))
         return request_id
+
+
+def with_slow_disks(start: Stepper) -> Stepper:
+    """Return a stepper at the start of the same protocol, whose writes wait for a ``sync``."""
+    assert isinstance(start.machine, GroupMachine)
+    stepper = start.branch()
+    stepper.subject = evolve(start.subject, slow_disks=True)
+    stepper.machine = GroupMachine(start.machine.driver.with_slow_disks(), start.subject.recorded)
+    with guarded(stepper.machine):
+        stepper.moment = Moment(stepper.machine.initial())
+    return stepper

@@ -10,7 +10,7 @@ from kube_actors.lab.untimed.observer import Observer, check_invariant, check_in
 from kube_actors.lab.untimed.process import Driver, Input, Output, Process, request_of
 from kube_actors.lab.untimed.raft import RaftTimers
 from kube_actors.lab.untimed.subject import Subject, find_mutant, with_mutant
-from kube_actors.lab.untimed.values import attributes, freeze, show
+from kube_actors.lab.untimed.values import attributes, clone, freeze, show
 
 __all__ = [
     "Driver",
@@ -24,6 +24,7 @@ __all__ = [
     "check_compacted",
     "check_invariant",
     "check_invariants",
+    "clone",
     "first_conflict",
     "freeze",
     "request_of",

@@ -6,11 +6,20 @@ search and the stepper can go back to any state.
 
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from copy import copy
 from typing import Any
 
 from attrs import Factory, define, evolve, frozen
 
-from kube_actors.consensus import LabError, Node, Protocol, Request, Status, describe_error
+from kube_actors.consensus import (
+    LabError,
+    Node,
+    Protocol,
+    Request,
+    Status,
+    check_effects,
+    describe_error,
+)
 from kube_actors.lab.untimed.logs import check_compacted
 from kube_actors.lab.untimed.sources import Draws, WatchedEffects
 from kube_actors.lab.untimed.values import Shared, clone, freeze
@@ -75,6 +84,7 @@ class Driver:
 
     Attributes:
         read_clock: True once a handler has read ``out.now_s``.
+        has_written: True once a handler has written a record.
     """
 
     def __init__(
@@ -87,10 +97,16 @@ class Driver:
         self.node_class = protocol.node
         self.ids = tuple(range(1, nodes + 1))
         self.draws = Draws()
-        self.read_clock = False
+        self.read_clock = self.has_written = False
         self._options = _Options(protocol.options)
         self._slow_disks = slow_disks
         self._mutant = mutant
+
+    def with_slow_disks(self) -> "Driver":
+        """Return a driver of the same loaded protocol, whose writes wait for a ``sync``."""
+        driver = copy(self)
+        driver._slow_disks = True
+        return driver
 
     def apply(
         self, process: Process, given: Input, draws: Sequence[float] | None = None
@@ -143,8 +159,9 @@ class Driver:
                 arguments = [token]
             out = WatchedEffects(self.draws)
             out.now_s = process.now_s
-            getattr(node, f"on_{kind}")(out, *arguments)
-            self._collect(out, output, kind)
+            (handler := getattr(node, f"on_{kind}"))(out, *arguments)
+            check_effects(handler, out, self.ids)
+            self._collect(out, output)
             timers.update(out.timers)
             timers.difference_update(
                 name for name, after_s in out.timers.items() if after_s is None
@@ -160,13 +177,11 @@ class Driver:
         parts = (tuple(sorted(timers)), tuple(writes), tuple(disk))
         return Process(process.id, node, *parts, self.draws.nonces, process.now_s), output
 
-    def _collect(self, out: WatchedEffects, output: Output, kind: str) -> None:
-        for target, _ in out.sends:
-            if target not in self.ids:
-                raise LabError(f"on_{kind} sent to {target!r}; the nodes are {self.ids}")
+    def _collect(self, out: WatchedEffects, output: Output) -> None:
         self.read_clock |= out.read_clock
+        self.has_written |= bool(out.writes)
         output.sends += clone(out.sends, {})
-        output.replies += out.replies
+        output.replies += clone(out.replies, {})
         output.rejections += out.rejections
 
 

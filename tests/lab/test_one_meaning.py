@@ -1,0 +1,213 @@
+"""The seeded and the exhaustive search agree on plain mistakes, and say what they leave out."""
+
+import sys
+
+import pytest
+
+from kube_actors.faults import Entry, Partition, ResidualCut, RunSetup, Schedule
+from kube_actors.lab import (
+    Bounds,
+    LabError,
+    Limits,
+    Node,
+    Setup,
+    Stepper,
+    explore,
+    load_protocol,
+    run_seeds,
+)
+
+
+class Server(Node):
+    """A correct single server."""
+
+    def on_start(self, out, records):
+        self.values = {}
+        for request in records:
+            self.execute(request)
+
+    def execute(self, request):
+        return request.apply(self.values)
+
+    def serves(self):
+        return self.id == self.nodes[-1]
+
+    def on_request(self, out, request):
+        if self.serves():
+            out.write(request, request)
+        else:
+            out.reject(request.id)
+
+    def on_durable(self, out, token):
+        out.reply(token.id, self.execute(token))
+
+
+class RepliesEarly(Server):
+    def on_request(self, out, request):
+        super().on_request(out, request)
+        if self.serves():
+            out.reply(request.id, self.execute(request))
+
+    def on_durable(self, out, token):
+        pass
+
+
+class SavesItsDict(Server):
+    def on_start(self, out, records):
+        self.values = records[-1] if records else {}
+        self.is_busy = False
+
+    def on_request(self, out, request):
+        if self.serves() and not self.is_busy:
+            self.is_busy = True
+            result = self.execute(request)
+            out.write(self.values, (request.id, result))
+        else:
+            out.reject(request.id)
+
+    def on_durable(self, out, token):
+        self.is_busy = False
+        out.reply(*token)
+
+
+class SavesOnlyOnce(Server):
+    def on_start(self, out, records):
+        self.values, self.is_ready = records[-1] if records else {}, bool(records)
+        if not records:
+            out.write(self.values)
+
+    def on_request(self, out, request):
+        if self.serves() and self.is_ready:
+            out.reply(request.id, self.execute(request))
+        else:
+            out.reject(request.id)
+
+    def on_durable(self, out, token):
+        self.is_ready = True
+
+
+def seeded(node, seeds=12, **options):
+    return run_seeds(load_protocol(node), range(seeds), shrink_s=0, **options)
+
+
+@pytest.mark.parametrize(
+    ("node", "is_correct"),
+    [(Server, True), (SavesItsDict, True), (RepliesEarly, False), (SavesOnlyOnce, False)],
+)
+def test_both_searches_have_the_same_disk_by_default(node, is_correct):
+    searched = explore(node, 1, deepen=True, walks=0, limits=Limits(states=60))
+    walked = explore(node, 1, walks=100)
+    summary = seeded(node, 4, setup=Setup(nodes=1, duration_s=1), faults="crash")
+    found = [searched.violation, walked.violation, summary.finding and summary.finding.violation]
+    assert [each and each.invariant for each in found] == [
+        None if is_correct else "linearizability"
+    ] * 3
+    if not is_correct:
+        for trace in (searched.counterexample, walked.counterexample, summary.finding.trace):
+            assert Stepper.replay(trace).violation.invariant == "linearizability"
+
+
+def test_a_search_whose_crashes_lose_no_write_says_so():
+    bounds = Bounds(timeouts=0, requests=2, crashes=1)
+    assert "--slow-disks" in explore(RepliesEarly, 1, bounds=bounds).caveats[0]
+    assert explore(Server, 1, bounds=bounds, slow_disks=True).caveats == ()
+
+
+class SplitAtFive(Server):
+    def serves(self):
+        return self.id >= 3
+
+
+class RaisesAtFive(Server):
+    def serves(self):
+        return (False, False, True)[self.id - 1]
+
+
+class OnlyThree(RaisesAtFive):
+    @classmethod
+    def validate(cls, nodes, options):
+        if len(nodes) != 3:
+            raise ValueError("it needs three nodes")
+
+
+class MixesKeys(Server):
+    def execute(self, request):
+        if request.function == "read":
+            return self.values.get(0)
+        self.values[0] = request.value
+        return None
+
+
+@pytest.mark.parametrize(
+    ("node", "words"),
+    [
+        (SplitAtFive, ("linearizability", "--nodes 5")),
+        (RaisesAtFive, ("IndexError", "--nodes 5")),
+        (MixesKeys, ("linearizability", "--keys 3")),
+        (OnlyThree, None),
+        (Server, None),
+    ],
+)
+def test_a_size_that_a_probe_rules_out_is_named_with_what_it_saw(node, words):
+    sentences = seeded(node, seeds=1).unchecked
+    assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
+
+
+class Silent(Node):
+    recovers = False
+
+    def on_request(self, out, request):
+        pass
+
+
+def test_a_search_without_a_reply_is_no_pass():
+    assert seeded(Silent, seeds=2).finding.violation.invariant == "no-reply"
+    assert seeded(Silent, seeds=2, setup=Setup(clients=0)).finding is None
+    assert not explore(Silent, bounds=Bounds(requests=1)).passed
+    assert explore(Silent, bounds=Bounds(requests=0)).passed
+
+
+class SetsOddTimer(Server):
+    defaults = {"after": "soon"}  # noqa: RUF012
+
+    def on_start(self, out, records):
+        super().on_start(out, records)
+        out.set_timer("t", {"past": -1, "never": float("inf")}.get(self.options["after"], "soon"))
+
+    def on_timer(self, out, name):
+        raise RuntimeError("it has expired")
+
+
+def test_both_searches_read_a_timer_alike():
+    def outcomes(after):
+        options = {"after": after}
+        yield run_seeds(load_protocol(SetsOddTimer, options), [0], shrink_s=0).finding
+        yield explore(SetsOddTimer, 1, options, bounds=Bounds()).violation
+
+    assert all(outcomes("past"))
+    assert not any(outcomes("never"))
+    for search in (lambda: seeded(SetsOddTimer), lambda: explore(SetsOddTimer)):
+        with pytest.raises(LabError, match="set the timer 't' to 'soon'"):
+            search()
+
+
+def test_multi_paxos_serves_while_two_leaders_cannot_hear_each_other():
+    schedule = Schedule(
+        [
+            Entry(0, RunSetup(nodes=5, clients=2, duration_s=5, think_s=0.1)),
+            Entry(2, Partition("node/1,node/2"), 2),
+            Entry(4, ResidualCut("node/4")),
+            Entry(4, ResidualCut("node/5", peers=["node/1", "node/2"])),
+        ]
+    )
+    assert seeded("multi-paxos", seeds=8, schedule=schedule).finding is None
+
+
+def test_a_protocol_file_imports_its_neighbours(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    (tmp_path / "neighbour_of_mine.py").write_text("QUORUM = 2")
+    (tmp_path / "mine.py").write_text(
+        "from neighbour_of_mine import QUORUM\nfrom kube_actors.lab import Node\n"
+        "class Mine(Node):\n    defaults = {'quorum': QUORUM}"
+    )
+    assert load_protocol(f"{tmp_path}/mine.py:Mine").options == {"quorum": 2}
