@@ -126,6 +126,18 @@ def test_a_failed_hook_is_a_finding_unless_the_machine_is_at_fault(
     assert text in output
 
 
+@pytest.mark.system("helm")
+@pytest.mark.parametrize("name", ["site", "other"])
+def test_charts_may_share_their_name_and_an_object(tmp_path, name):
+    shared = "{apiVersion: v1, kind: ConfigMap, metadata: {name: shared}, data: {by: %s}}"
+    (tmp_path / "first/templates").mkdir(parents=True)
+    (tmp_path / "first/Chart.yaml").write_text(f"{{apiVersion: v2, name: {name}, version: 1.0.0}}")
+    (tmp_path / "first/templates/shared.yaml").write_text(shared % "first")
+    templates = [shared % "second", *app("web", 2)]
+    code, output = run_chart(tmp_path, templates, "-n", "shop", "-f", "first")
+    assert code == 0, output
+
+
 @pytest.mark.anyio
 async def test_what_helm_creates_is_adapted_and_gets_the_remedies():
     volume = {"name": "data", "hostPath": {"path": "/no/such/directory"}}

@@ -17,6 +17,9 @@ from kube_actors.serialization import write_private
 
 _FAILED_HOOK: Final = re.compile(r"failed (?:pre|post)-install: (?!warning: Hook|unable to build)")
 """Helm 3 and 4 begin so. The exceptions are hooks that the API rejects, which are invalid input."""
+_DEFINED_EARLIER: Final = b"exists and cannot be imported into the current release"
+_TAKE_OVER: Final = ("--take-ownership", "--force-conflicts")
+"""Of several sources with one object the last wins, as in any manifests. Older Helms lack these."""
 _LAG_S: Final = 1.0
 """Lets the last state and the log of a hook's pod arrive."""
 
@@ -32,8 +35,9 @@ class FailedInstall(Exception):
 class Helm:
     """Runs on the cluster's clock, so that a hook has ``timeout_s`` of skipped time."""
 
-    def __init__(self, cluster: Cluster, timeout_s: float) -> None:
-        self._cluster, self._timeout_s = cluster, timeout_s
+    def __init__(self, cluster: Cluster, timeout_s: float, namespace: str) -> None:
+        self._cluster, self._timeout_s, self._namespace = cluster, timeout_s, namespace
+        self._releases: set[str] = set()
         self._hooks: dict[str, Object] = {}
         self._pods: dict[str, dict[str, Object]] = {}
 
@@ -59,13 +63,19 @@ class Helm:
             OSError: Helm cannot be started.
         """
         self._hooks, self._pods = {}, {}
+        if chart.release in self._releases:
+            # Its name is in its objects' names, so it stays, and Helm forgets the earlier release.
+            record = f"owner=helm,name={chart.release}"
+            await self._cluster.client.delete_collection(
+                "secrets", self._namespace, label_selector=record
+            )
+        self._releases.add(chart.release)
         command = ["helm", "install", chart.release, str(chart.path), *chart.options]
         command.append(f"--timeout={self._timeout_s:f}s")
-        with helm_environment() as env:
-            write_private(Path(env["KUBECONFIG"]), json.dumps(self._cluster.kubeconfig).encode())
-            done = await anyio.run_process(
-                command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
-            )
+        done = await self._run(command)
+        if done.returncode and _DEFINED_EARLIER in done.stderr:
+            usage = (await self._run(["helm", "install", "--help"])).stdout.decode(errors="replace")
+            done = await self._run([*command, *(flag for flag in _TAKE_OVER if flag in usage)])
         if not done.returncode:
             return
         error = done.stderr.decode(errors="replace").rpartition("INSTALLATION FAILED: ")[2]
@@ -78,3 +88,10 @@ class Helm:
         uid, hook = self._hooks.popitem()  # They run one at a time, until one fails.
         pods = tuple(self._pods.get(uid, {}).values())
         raise FailedInstall(HookFails(message, pods), name_of(hook))
+
+    async def _run(self, command: list[str]) -> "subprocess.CompletedProcess[bytes]":
+        with helm_environment() as env:
+            write_private(Path(env["KUBECONFIG"]), json.dumps(self._cluster.kubeconfig).encode())
+            return await anyio.run_process(
+                command, stdin=subprocess.DEVNULL, check=False, env=env, start_new_session=True
+            )

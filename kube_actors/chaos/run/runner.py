@@ -224,7 +224,7 @@ class ChaosRun(ClusterRun[Record]):
         await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
         if is_real := bool(real_nodes(self.cluster)):
             storage.provision(client, self.tasks)
-        helm = Helm(self.cluster, plan.recover_s)
+        helm = Helm(self.cluster, plan.recover_s, plan.namespace)
 
         def follow_hooks(plurals: set[str]) -> None:
             helm.observe(self._mirror.objects())
