@@ -38,8 +38,16 @@ _EXHAUSTED: Final = re.compile(
 _SHARED_PORT: Final = re.compile("address already in use|EADDRINUSE", re.IGNORECASE)
 _NOT_FOUND_CODE: Final = 127
 """The exit code of a shell that finds no such command, and of the loader without a library."""
+_NO_START_CODE: Final = 128
 _NO_MODULE: Final = re.compile(r"(?:ModuleNotFoundError|\S*python[\d.]*): No module named \S+")
 """The interpreter's own message. It exits with 1 then, as after any other error."""
+_DIGEST: Final = re.compile(r"(?!process://)\S*sha256:[0-9a-f]+")
+_BAD_IMAGE: Final = re.compile(
+    r"executable file .*not found|exec:? .*: (?:no such file or directory|permission denied)"
+    r"|open executable: |the image has no user|no command",
+    re.IGNORECASE,
+)
+"""How runc, crun and our runtime say that an image lacks what its container needs to start."""
 _BLIND_S: Final = 5.0
 """A shorter stall alone does not spoil a run."""
 _STARVED_S_MIN: Final = 1.0
@@ -114,19 +122,22 @@ def _stall_at(finding: RunFinding, record: Record) -> Stall | None:
 def _unstartable(record: Record) -> Unstartable | None:
     """Find a container that this machine or the simulation cannot run.
 
-    After the start, when a fault can be the cause, only a lack of resources counts.
+    After the start, when a fault can be the cause, only a lack of resources counts. What a real
+    image lacks, it lacks on any machine.
     """
     at_start = record.stop is not None and record.stop.phase == "start"
     exits = {ended.name: ended for ended in record.exits}
     problem = record.stop and record.stop.problem
     of_hook = problem.pods if isinstance(problem, HookFails) else ()
     for pod in (*of_hook, *record.objects.get("pods", ())):
-        for name, reason, message in _failures(pod, record):
+        for name, reason, message, is_real in _failures(pod, record):
             if reason == "Unsupported":
                 return Unstartable(name, "unsupported", message)
+            if is_real and _BAD_IMAGE.search(message):
+                continue
             if reason in (*_NOT_STARTED, *_NOT_PULLED) and (at_start or _EXHAUSTED.search(message)):
                 return Unstartable(name, "not created", message or reason)
-            if at_start and (ended := exits.get(name)) and ended.code:
+            if at_start and not is_real and (ended := exits.get(name)) and ended.code:
                 if ended.code == _NOT_FOUND_CODE:
                     return Unstartable(name, "not installed", " | ".join(ended.lines))
                 if line := next(filter(_NO_MODULE.fullmatch, ended.lines), ""):
@@ -144,6 +155,9 @@ def _lacking(record: Record) -> Limited | None:
         for container in containers_of(pod["spec"])
         if (container.get("securityContext") or {}).get("privileged")
     }
+    failed = [
+        ended for ended in record.exits if ended.code not in (0, _NOT_FOUND_CODE, _NO_START_CODE)
+    ]
     is_needed = {
         NAMESPACES.name: any(not name.startswith("kube-api-access") for name in volumes),
         NFTABLES.name: any(event.get("reason") == "PortConflict" for event in events)
@@ -151,7 +165,7 @@ def _lacking(record: Record) -> Limited | None:
         "root": any(
             (ended.pod, ended.container) in privileged for ended in record.exits if ended.code
         ),
-        SUBORDINATE_IDS.name: any(ended.code for ended in record.exits),
+        SUBORDINATE_IDS.name: bool(failed),
     }
     for name, reason in record.lacks.items():
         if record.stop and is_needed[name]:
@@ -159,14 +173,19 @@ def _lacking(record: Record) -> Limited | None:
     return None
 
 
-def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, reason and message of each container of a program that does not run."""
+def _failures(pod: Object, record: Record) -> Iterator[tuple[str, str, str, bool]]:
+    """Yield the name, reason and message of each container of a program that does not run.
+
+    The last item is True if it has a real image, and not programs of this machine.
+    """
     spec, status = pod["spec"], pod["status"]
     images = {c["name"]: c["image"] for c in (*spec.get("initContainers", ()), *spec["containers"])}
     for found in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
         if found.get("ready") or record.is_scripted(pod, images[found["name"]]):
             continue
         name = f"{pod['metadata']['name']}/{found['name']}"
+        is_real = bool(_DIGEST.fullmatch(found.get("imageID", "")))
+        is_real &= spec.get("nodeName") in record.real_nodes
         for state in (*found["state"].values(), *found.get("lastState", {}).values()):
             if "reason" in state:
-                yield name, state["reason"], state.get("message", "")
+                yield name, state["reason"], state.get("message", ""), is_real

@@ -175,6 +175,30 @@ def test_the_machines_trouble_is_not_the_applications(reason, message, code, lin
     assert not judge_run(PLAN, evolve(found, programs=frozenset())).trouble
 
 
+@pytest.mark.parametrize(
+    ("reason", "message", "code", "line", "is_the_machines"),
+    [
+        ("Error", "", 127, "sh: migrat: not found", False),
+        ("Error", "", 1, "ModuleNotFoundError: No module named 'x'", False),
+        ("StartError", 'exec: "migrat": executable file not found in $PATH', 128, "", False),
+        ("StartError", 'exec: "/a": stat /a: no such file or directory', 128, "", False),
+        ("StartError", "executable file `a` not found in $PATH", 128, "", False),
+        ("StartError", "error mounting proc: operation not permitted", 128, "", True),
+    ],
+)
+def test_what_a_real_image_lacks_is_not_the_machines(reason, message, code, line, is_the_machines):
+    found = evolve(unstarted(reason, message, code, line, "start"), real_nodes=frozenset({"n"}))
+    (pod,) = found.objects["pods"]
+    pod["spec"]["nodeName"] = "n"
+    pod["status"]["containerStatuses"][0]["imageID"] = "sha256:12ab"
+    assert bool(judge_run(PLAN, found).trouble) == is_the_machines
+    if code > 1:
+        one_user = evolve(found, lacks={"subordinate IDs": "none"})
+        assert bool(judge_run(PLAN, one_user).trouble) == is_the_machines
+    pod["status"]["containerStatuses"][0]["imageID"] = "process://web@sha256:12ab"
+    assert judge_run(PLAN, found).trouble
+
+
 def test_a_stall_of_the_machine_neither_passes_nor_fails_a_limit():
     stalled = record(stalls=((20, 29),))
     assert "held up the load for 9 s" in conclude(limited(1), stalled).set_up_error
