@@ -71,7 +71,11 @@ if TYPE_CHECKING:
         is_real_root,
         mapped_ranges,
     )
-    from kube_actors.host.user_namespace import as_real_user, enter_user_namespace
+    from kube_actors.host.user_namespace import (
+        as_namespace_root,
+        as_real_user,
+        enter_user_namespace,
+    )
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -122,6 +126,7 @@ __all__ = [
     "can_shift_now",
     "shifting_obstacle",
     "Child",
+    "as_namespace_root",
     "as_real_user",
     "enter_user_namespace",
     "has_other_ids",

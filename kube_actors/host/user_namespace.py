@@ -8,12 +8,13 @@ import atexit
 import ctypes
 import os
 import select
+import shutil
 import signal
 import socket
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Final, NamedTuple
 
 from kube_actors.host import outside
 from kube_actors.host.features import SUBORDINATE_IDS
@@ -74,6 +75,33 @@ def as_real_user(argv: Sequence[str]) -> list[str]:
         return list(argv)
     maps = (f"{number} 0 1" for number in _real_ids)
     return [sys.executable, "-I", "-S", "-c", _AS_USER, "deny", *maps, *argv]
+
+
+class NamespaceRoot(NamedTuple):
+    """The words that run a command as root of a user namespace, and that root's IDs outside it."""
+
+    words: tuple[str, ...]
+    uid: int
+    gid: int
+
+
+def as_namespace_root() -> NamespaceRoot | None:
+    """Say how ``start_outside`` can give a program mounts of its own, with no set-user-ID help.
+
+    A namespace of which this process is root already keeps its subordinate IDs; a new one has none.
+    Returns None for the machine's root, and without ``unshare``.
+    """
+    uid, gid = _real_ids or (os.geteuid(), os.getegid())
+    words: tuple[str, ...] = ("unshare", "--mount", "--map-root-user")
+    if not uid:
+        uid, gid, words = _outer_id("uid"), _outer_id("gid"), words[:-1]
+    return NamespaceRoot(words, uid, gid) if uid and shutil.which("unshare") else None
+
+
+def _outer_id(kind: str) -> int:
+    with suppress(OSError), open(f"/proc/self/{kind}_map") as lines:
+        return next((int(outer) for inner, outer, _ in map(str.split, lines) if inner == "0"), 0)
+    return 0
 
 
 def _keep_only(kept: int) -> None:

@@ -82,3 +82,15 @@ def test_powerless_namespaces_are_never_a_finding_and_hide_none(tmp_path, words,
     )
     output = done.stdout + done.stderr
     assert (done.returncode, said in output, "Traceback" in output) == (code, True, False), output
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="subordinate IDs need Linux")
+@pytest.mark.parametrize(("tracer", "remedy"), [(0, "sandbox"), (7, "unshare --map-auto")])
+def test_ids_that_only_a_tracer_keeps_away_need_unshare(monkeypatch, tracer, remedy):
+    monkeypatch.setattr(namespaces, "has_other_ids", lambda: False)
+    monkeypatch.setattr(namespaces, "find_program", str)
+    monkeypatch.setattr(namespaces, "granted_ranges", lambda kind: [(1, 1)])
+    monkeypatch.setattr(namespaces.NAMESPACES, "lack", lambda: None)
+    monkeypatch.setattr(namespaces, "_try", lambda *_, **__: "newuidmap failed")
+    monkeypatch.setattr(namespaces.Path, "read_bytes", lambda _: b"\nTracerPid:\t%d\n" % tracer)
+    assert remedy in namespaces._subordinate_ids().remedy

@@ -38,17 +38,25 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
             is_latest = policy is None and split_name(name)[1] == "latest"
             is_moving[name] = is_moving.get(name, False) or policy == "Always" or is_latest
     store, secrets = ImageStore(), _pull_secrets(objects)
+    doubts = []
     for name, moves in is_moving.items():
         try:
-            origin = _fetch(store, name, logins_for(name, secrets), is_moving=moves)
+            origin, doubt = _fetch(store, name, logins_for(name, secrets), is_moving=moves)
         except BadImage as error:
             advice = "build it, log in to its registry, or give it an entry in --images"
             raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
+        if doubt:
+            doubts.append((name, doubt))
+            origin += f"; it may be outdated: {doubt}"
         echo(f"image {name}: {origin}", err=True)
-    return ImagePolicy(is_local=True, fetched=frozenset(is_moving), entries_win=True)
+    fetched = frozenset(is_moving)
+    return ImagePolicy(is_local=True, fetched=fetched, entries_win=True, doubts=tuple(doubts))
 
 
-def _fetch(store: ImageStore, name: str, logins: Sequence[str], *, is_moving: bool) -> str:
+def _fetch(
+    store: ImageStore, name: str, logins: Sequence[str], *, is_moving: bool
+) -> tuple[str, str]:
+    """Return where an image came from, and why an engine may have a newer one."""
     with ProgressBar(0, f"MB of {name}") as bar:
 
         def meter(done: int, total: int) -> None:
@@ -62,9 +70,7 @@ def _fetch(store: ImageStore, name: str, logins: Sequence[str], *, is_moving: bo
         with closing(image):
             if has_subordinate_ids():
                 owned_root(image)
-    # An engine that could not be asked may have a newer one.
-    doubts = "".join(f"; {text}" for text in fetch.problems)
-    return f"{origin} ({image.id.removeprefix('sha256:')[:12]}){doubts}"
+    return f"{origin} ({image.id.removeprefix('sha256:')[:12]})", fetch.doubt
 
 
 def _pull_secrets(objects: Sequence[Object]) -> list[Object]:

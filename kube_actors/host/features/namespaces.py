@@ -98,6 +98,9 @@ def _subordinate_ids() -> Lack | None:
     if remedies:
         return Lack(reason, " && ".join(remedies))
     if problem := _try("ids", meanwhile=map_subordinate_ids):
+        if b"\nTracerPid:\t0\n" not in Path("/proc/self/status").read_bytes():
+            reason = "they cannot be mapped under a tracer, such as that of skipped time"
+            return Lack(reason, "run this below `unshare --map-auto --map-root-user`")
         return Lack(problem, "run this outside any sandbox that disables set-user-ID programs")
     return None
 

@@ -31,7 +31,7 @@ from kube_actors.node.images.python_image import PythonImage
 if TYPE_CHECKING:
     from kube_actors.node.images.archives import load
     from kube_actors.node.images.dockerfile import Stage, read_dockerfile
-    from kube_actors.node.images.engines import has_engine
+    from kube_actors.node.images.engines import has_engine, wake_podman
     from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.layers import BadImage
     from kube_actors.node.images.owners import owned_root
@@ -70,4 +70,5 @@ __all__ = [
     "script_directories",
     "site_directories",
     "split_name",
+    "wake_podman",
 ]

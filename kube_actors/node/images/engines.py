@@ -2,31 +2,41 @@
 
 import re
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from functools import cache
 from typing import Any, Final, NamedTuple
 
 import orjson
 
+from kube_actors.host import as_namespace_root, has_other_ids
 from kube_actors.node.images.archives import load_tar
-from kube_actors.node.images.catalogue import full_name, local_name, split_name
 from kube_actors.node.images.platforms import rank
+from kube_actors.node.images.spellings import spellings
 from kube_actors.node.images.store import ImageStore, Meter, refusing, sha256_digest
 from kube_actors.node.images.user_tools import ToolFailed, run_tool, tool_output
 
 _ENGINES: Final = ("docker", "podman")
 _INSPECT_S, _SAVE_S = 30.0, 600.0
 _ABSENT: Final = re.compile(r"no such (image|object)|image not known|failed to find image", re.I)
+_NO_NAMESPACE: Final = re.compile(
+    r"new[ug]idmap|/(containers|libpod)\b.*(permission denied|operation not permitted)"
+)
+"""Podman cannot make its user namespace, or takes itself for root in somebody else's."""
 
 
 class LocalImage(NamedTuple):
-    """An image of a container engine. ``changed_s`` is when it was built or got its tag."""
+    """An image of a container engine. ``changed_s`` is when it was built or got its tag.
+
+    ``wrapper`` has the words before the engine's command with which it has answered.
+    """
 
     engine: str
     id: str
     changed_s: float
     size_bytes: int
+    wrapper: Sequence[str] = ()
 
 
 def has_engine() -> bool:
@@ -34,30 +44,70 @@ def has_engine() -> bool:
     return any(map(shutil.which, _ENGINES))
 
 
+@cache
+def wake_podman() -> None:
+    """Let rootless Podman make its user namespace, which its later commands only join.
+
+    Call it before skipped time begins, where Podman could map no subordinate IDs.
+    """
+    if not has_other_ids():
+        with suppress(ToolFailed):
+            tool_output(["podman", "unshare", "true"], _INSPECT_S)
+
+
 def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
-    """Return the newest image of this name in any engine, and ``report`` their errors."""
+    """Return the newest image with any spelling of this name in any engine; ``report`` errors."""
     found = []
-    # Podman would take a name without a tag for the start of an ID.
-    reference = name if "@" in name else ":".join(split_name(name))
     for engine in filter(shutil.which, _ENGINES):
         try:
-            output = tool_output([engine, "image", "inspect", "--", reference], _INSPECT_S)
-            found += _matching(engine, name, orjson.loads(output)[0], report)
+            found += _find_in(engine, name, report)
         except ToolFailed as error:
-            if not _ABSENT.search(str(error)):
-                report(str(error))
+            report(str(error))
         except (ValueError, LookupError, TypeError, AttributeError):
             report(f"`{engine} image inspect` did not describe an image")
     return max(found, key=lambda image: image.changed_s, default=None)
+
+
+def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[LocalImage]:
+    try:
+        answers, wrapper = _inspect(engine, name, ()), []
+    except ToolFailed as error:
+        if not (_NO_NAMESPACE.search(str(error)) and (wrapper := _podman_namespace())):
+            raise
+        answers = _inspect(engine, name, wrapper)
+    matches = (image for said in answers for image in _matching(engine, name, said, report))
+    return [image._replace(wrapper=wrapper) for image in matches]
+
+
+def _podman_namespace() -> list[str]:
+    """Return the words that put Podman where `podman unshare` would, with no set-user-ID help."""
+    if (root := as_namespace_root()) is None:
+        return []
+    ids = f"_CONTAINERS_ROOTLESS_UID={root.uid}", f"_CONTAINERS_ROOTLESS_GID={root.gid}"
+    return [*root.words, "env", "_CONTAINERS_USERNS_CONFIGURED=done", *ids]
+
+
+def _inspect(engine: str, name: str, wrapper: Sequence[str]) -> list[Any]:
+    """Ask for each full name: Podman would answer a short one with any one of its images."""
+    answers = {}
+    for reference in spellings(name):
+        try:
+            command = [engine, "image", "inspect", "--", reference]
+            said = orjson.loads(tool_output(command, _INSPECT_S, wrapper=wrapper))[0]
+            answers[said["Id"]] = said
+        except ToolFailed as error:
+            if not _ABSENT.search(str(error)):
+                raise
+    return list(answers.values())
 
 
 def _matching(
     engine: str, name: str, said: Mapping[str, Any], report: Callable[[str], None]
 ) -> list[LocalImage]:
     """Podman also answers with an image of another registry whose name ends alike."""
-    names = map(full_name, (*(said.get("RepoTags") or ()), *(said.get("RepoDigests") or ())))
+    names = (*(said.get("RepoTags") or ()), *(said.get("RepoDigests") or ()))
     # The image that Podman picks from a manifest list has no tag of its own.
-    if said.get("RepoTags") and not {full_name(name), local_name(name)}.intersection(names):
+    if said.get("RepoTags") and not any(spellings(each)[0] in spellings(name) for each in names):
         return []
     platform = {"os": said.get("Os") or "linux", "architecture": said.get("Architecture")}
     if platform["architecture"] and rank(platform) is None:
@@ -83,6 +133,7 @@ def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) ->
             meter(archive.tell(), max(image.size_bytes, archive.tell()))
 
         # By its ID, since a build may move the name meanwhile.
-        run_tool([image.engine, "save", image.id.removeprefix("sha256:")], _SAVE_S, write)
+        command = [image.engine, "save", image.id.removeprefix("sha256:")]
+        run_tool(command, _SAVE_S, write, wrapper=image.wrapper)
         archive.seek(0)
         load_tar(store, archive, name, source_id=image.id)

@@ -15,8 +15,10 @@ class ImagePolicy:
         fetched: The images that were fetched before the start. No pull policy fetches them again.
         entries_win: A catalogue entry stands for its image even if that is stored, or a container
             has a command.
+        doubts: Those of ``fetched`` of which an engine may have a newer one, each with the reason.
     """
 
     is_local: bool = False
     fetched: frozenset[str] = frozenset()
     entries_win: bool = False
+    doubts: tuple[tuple[str, str], ...] = ()

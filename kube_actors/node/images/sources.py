@@ -27,6 +27,11 @@ class Fetch:
         self.problems: list[str] = []
         """Why an engine or a login could not be used."""
 
+    @property
+    def doubt(self) -> str:
+        """Why an engine may have a newer image than the one that was found; "" if none may."""
+        return "; ".join(self.problems)
+
     def from_engine(self) -> str:
         """Copy the image from Docker or Podman if it has changed. Returns its origin, or "".
 

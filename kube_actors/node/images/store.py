@@ -29,8 +29,9 @@ import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.node.confinement import read_some
-from kube_actors.node.images.catalogue import Image, full_name, local_name
+from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
+from kube_actors.node.images.spellings import spellings
 from kube_actors.serialization import make_private_directory, remove_tree
 
 with suppress(ImportError):  # Only real pods use images, and they need Linux.
@@ -207,7 +208,7 @@ class ImageStore:
         return None
 
     def _newest_link(self, name: str) -> Path:
-        links = [link for link in map(self._link, (name, local_name(name))) if link.is_symlink()]
+        links = [link for link in map(self._link, (name, *spellings(name))) if link.is_symlink()]
         return max(links, key=lambda link: link.lstat().st_mtime_ns, default=self._link(name))
 
     def overridden_id(self, name: str) -> str | None:

@@ -18,9 +18,16 @@ class ToolFailed(BadImage):
 
 
 def run_tool(
-    argv: Sequence[str], silence_s: float, write: Callable[[bytes], object], stdin: bytes = b""
+    argv: Sequence[str],
+    silence_s: float,
+    write: Callable[[bytes], object],
+    stdin: bytes = b"",
+    wrapper: Sequence[str] = (),
 ) -> None:
-    """Hand a program's output to ``write``. It is killed after ``silence_s`` without any."""
+    """Hand a program's output to ``write``. It is killed after ``silence_s`` without any.
+
+    ``wrapper`` has the words before its command.
+    """
     if not shutil.which(argv[0]):
         raise ToolFailed(f"{argv[0]} is not on the PATH")
     with real_time_only(), tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as errors:
@@ -29,7 +36,8 @@ def run_tool(
         heard, told = os.pipe()
         with open(heard, "rb", buffering=0) as output:
             with open(told, "wb"):
-                child = start_outside(argv, os.environ, (given.fileno(), told, errors.fileno()))
+                streams = given.fileno(), told, errors.fileno()
+                child = start_outside([*wrapper, *argv], os.environ, streams)
             with child:
                 try:
                     last = _copy(output.fileno(), silence_s, write)
@@ -57,8 +65,10 @@ def _copy(descriptor: int, silence_s: float, write: Callable[[bytes], object]) -
     return None
 
 
-def tool_output(argv: Sequence[str], silence_s: float, stdin: bytes = b"") -> bytes:
+def tool_output(
+    argv: Sequence[str], silence_s: float, stdin: bytes = b"", wrapper: Sequence[str] = ()
+) -> bytes:
     """Return a program's output. Raises ToolFailed."""
     output = BytesIO()
-    run_tool(argv, silence_s, output.write, stdin)
+    run_tool(argv, silence_s, output.write, stdin, wrapper)
     return output.getvalue()

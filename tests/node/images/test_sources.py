@@ -2,17 +2,21 @@
 
 import base64
 import json
+import os
+import sys
 from contextlib import closing
 from types import SimpleNamespace
 
+import anyio
 import pytest
 from click.testing import CliRunner
 
 from kube_actors import Cluster
 from kube_actors.cli import main
+from kube_actors.cli.pod_programs import fetch_images
 from kube_actors.node.images import ARCHITECTURE, BadImage, Catalogue, Fetch, ImagePolicy, load
 from kube_actors.node.images.docker_login import own_logins
-from kube_actors.node.runtimes import ImageSpec, ImageState
+from kube_actors.node.runtimes import ImageSpec, ImageState, SandboxState
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.process.pulls import Pulls
 from tests.node.images.mock_registry import Content
@@ -31,6 +35,7 @@ exit 1
 def home(tmp_path, monkeypatch):
     for name in ("DOCKER_CONFIG", "REGISTRY_AUTH_FILE", "XDG_RUNTIME_DIR", "XDG_CONFIG_HOME"):
         monkeypatch.delenv(name, raising=False)
+    monkeypatch.delenv("CONTAINERS_REGISTRIES_CONF", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path))
     return tmp_path
@@ -143,6 +148,7 @@ esac
             {"credsStore": "all", "credHelpers": {"r.example": "one"}},
             ["one:r.example"],
         ),
+        ("nginx", {"credHelpers": {"docker.io": "one"}}, ["one:docker.io"]),
         ("token.example/x", {"credsStore": "all"}, [":t"]),
         ("none.example/x", {"credsStore": "all"}, []),
     ],
@@ -195,3 +201,103 @@ def test_a_build_after_a_load_wins_whatever_its_date(store, home):
     assert fetched(store) == ("from `images load`", b"loaded")
     build(home, "podman", b"2", "localhost/shop:dev", 1970)
     assert fetched(store) == ("copied from podman", b"2")
+
+
+def build_with_podman(home, text, tag, first=""):
+    """Like Podman, it knows an image only by its full name, or by the end of that."""
+    build(home, "podman", text, tag)
+    known = (
+        f'case /{tag} in */"$4") ;; *) [ $1 = save ] || {{ echo image not known; exit 1; }} esac'
+    )
+    program(home / "podman", ENGINE.replace("\n", f"\n{first}\n{known}\n", 1))
+
+
+@pytest.mark.parametrize(
+    ("tag", "names"),
+    [
+        ("localhost/acme/shop:dev", "acme/shop:dev docker.io/acme/shop:dev"),
+        ("localhost/shop:latest", "shop library/shop docker.io/shop docker.io/library/shop:latest"),
+        ("localhost/library/shop:dev", "shop:dev library/shop:dev"),
+        ("docker.io/acme/shop:dev", "index.docker.io/acme/shop:dev acme/shop:dev"),
+    ],
+)
+def test_every_spelling_of_a_name_gets_the_latest_build(store, home, tag, names):
+    for name in names.split():
+        build_with_podman(home, name.encode(), tag)
+        assert Fetch(store, name).from_engine() == "copied from podman"
+        assert fetched(store, name)[1] == name.encode()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="namespaces need Linux")
+@pytest.mark.parametrize(
+    "error",
+    [
+        "newuidmap: write to uid_map failed: Operation not permitted",
+        "mkdir /var/lib/containers/storage: permission denied",
+    ],
+)
+def test_podman_gets_a_namespace_where_it_cannot_make_one(store, home, monkeypatch, error):
+    monkeypatch.setattr(os, "geteuid", lambda: 1234)
+    program(home / "unshare", '#!/bin/sh\nshift 3; exec /usr/bin/env "$@"')
+    refusal = f'[ "$_CONTAINERS_ROOTLESS_UID" = 1234 ] || {{ echo "{error}" >&2; exit 125; }}'
+    build_with_podman(home, b"1", "localhost/shop:dev", refusal)
+    assert Fetch(store, "shop:dev").from_engine() == "copied from podman"
+
+
+@pytest.fixture(params=["copied", "loaded", "in the other engine"])
+def unanswered(request, store, home):
+    """The image shop:dev, of which a Podman that fails may have a newer one."""
+    if request.param == "loaded":
+        load(store, saved(home / "file", layout("shop:dev", tar(("a", b"loaded")))))
+    else:
+        build(home, "docker", b"1")
+        fetched(store)
+    if request.param == "copied":
+        (home / "docker").unlink()
+    program(home / "podman", "#!/bin/sh\necho broken >&2; exit 1")
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.usefixtures("unanswered")
+async def test_a_node_warns_of_an_image_whose_engine_does_not_answer(home):
+    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
+    status = SimpleNamespace(state=SandboxState.READY)
+    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
+    pulls.status(pod, ImageSpec("shop:dev"))
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(pulls.run, lambda uid: done.set(), float)
+        with pytest.warns(RuntimeWarning, match="shop:dev may be outdated: podman failed: broken"):
+            await done.wait()
+        tasks.cancel_scope.cancel()
+    assert pulls.status(pod, ImageSpec("shop:dev")).message == "podman failed: broken"
+    pod.release()
+
+
+@pytest.mark.usefixtures("unanswered")
+def test_a_command_hands_its_doubts_to_the_nodes(capsys):
+    pod = {"kind": "Pod", "spec": {"containers": [{"name": "main", "image": "shop:dev"}]}}
+    assert fetch_images([pod], {}).doubts == (("shop:dev", "podman failed: broken"),)
+    assert "may be outdated" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("files", "logins", "problem"),
+    [
+        ({"registries.conf": '["containers-auth.json", "one"]'}, ["one:docker.io"], ""),
+        (
+            {"registries.conf": '["x"]', "registries.conf.d/a.conf": '["one"]'},
+            ["one:docker.io"],
+            "",
+        ),
+        ({"registries.conf": '["gone", "one"]'}, ["one:docker.io"], "not on the PATH"),
+        ({"registries.conf": '"one"'}, [], "not a list"),
+    ],
+)
+def test_podmans_credential_helpers_are_asked(home, files, logins, problem):
+    program(home / "docker-credential-one", HELPER)
+    (home / ".config/containers/registries.conf.d").mkdir(parents=True)
+    for name, helpers in files.items():
+        (home / ".config/containers" / name).write_text(f"credential-helpers = {helpers}")
+    found, problems = own_logins("nginx")
+    assert (found, [problem in each for each in problems]) == (logins, [True] * bool(problem))

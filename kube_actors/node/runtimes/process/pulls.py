@@ -1,9 +1,10 @@
 """Image status and serialized image pulls for the process runtime."""
 
+import sys
 import threading
+import warnings
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import closing
 from functools import partial
 
 import anyio
@@ -44,6 +45,8 @@ class Pulls:
         self._policy = policy
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str] | None]] = deque()
         """Each pod, image and logins. Without logins, only the local engines are asked."""
+        self._doubts = dict(policy.doubts)
+        """By an image's name, why an engine may have a newer one."""
         self._asked = anyio.Event()
         self._pulling: anyio.CancelScope | None = None
 
@@ -60,7 +63,8 @@ class Pulls:
         """Return whether an image is present, absent, being pulled or has failed, for this pod.
 
         If the pod runs host programs instead of OCI images, the image counts as present when it is
-        in the catalogue or the container gives a command.
+        in the catalogue or the container gives a command. The ``message`` of a present image
+        says why it may be outdated.
         """
         name = spec.image
         if pod and self._must_look(pod, spec):
@@ -76,10 +80,9 @@ class Pulls:
             return ImageStatus(ImageState.PRESENT, f"process://{name}", substitution=text)
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
-        stored = pod.stored(name) if real else None
-        return (
-            ImageStatus(ImageState.PRESENT, stored.id) if stored else ImageStatus(ImageState.ABSENT)
-        )
+        if real and (stored := pod.stored(name)):
+            return ImageStatus(ImageState.PRESENT, stored.id, message=self._doubts.get(name, ""))
+        return ImageStatus(ImageState.ABSENT)
 
     def _open(self, name: str) -> StoredImage | None:
         image = self._store.open(name)
@@ -141,6 +144,8 @@ class Pulls:
             given_up.set()
         if pod.status.state is SandboxState.READY and (found := self._open(name)):
             pod.hold(name, found)
+            if name in self._doubts and name not in self._policy.fetched:
+                _warn(f"the image {name} may be outdated: {self._doubts[name]}")
         pod.pulls.pop(name, None)
 
     def _fetch(
@@ -153,14 +158,20 @@ class Pulls:
             self._store.set_private(name, is_private=False)
             return
         fetch = Fetch(self._store, name, given_up)
-        if fetch.from_engine():
-            return
-        if logins is not None and not fetch.is_loaded():
+        if not fetch.from_engine() and logins is not None and not fetch.is_loaded():
             fetch.from_registry(logins)
-        elif fetch.problems and (stored := self._store.open(name)):
-            with closing(stored):
-                if stored.is_private:
-                    warn_once(f"the image {name} may be outdated: {'; '.join(fetch.problems)}")
+        if fetch.doubt:
+            self._doubts[name] = fetch.doubt
+        else:
+            self._doubts.pop(name, None)
+
+
+def _warn(text: str) -> None:
+    if "_pytest" in sys.modules:
+        # pytest hides the stderr of a test that passes. No filter can turn this into an error.
+        warnings.showwarning(RuntimeWarning(text), RuntimeWarning, "kube-actors", 0)
+    else:
+        warn_once(text)
 
 
 def _failed(text: str, now: float) -> ImageStatus:
