@@ -8,6 +8,7 @@ from typing import Any
 
 from attrs import frozen
 
+from kube_actors.host import has_subordinate_ids
 from kube_actors.operators import (
     Command,
     InvalidTest,
@@ -19,6 +20,7 @@ from kube_actors.operators import (
     search_scenarios,
     write_report,
 )
+from kube_actors.operators.report import WITH_USER_IDS
 
 _SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "strict", "accepted", "cache")
 _SCENARIO_OPTIONS = ("scenarios", "with_faults", "time_s")
@@ -77,11 +79,14 @@ class OperatorSearch:
             limits |= {name: options.pop(name) for name in _SCENARIO_OPTIONS if name in options}
             verdict = search_scenarios(OperatorTest(who, **options), **limits)
         else:
+            wrapper = (
+                f"{WITH_USER_IDS} " if options.get("runtime") and has_subordinate_ids() else ""
+            )
             verdict = search(
                 OperatorTest(who, **options),
                 seeds=seeds,
                 explore=(self.place,) if self.place else explore or self.explore,
-                option=f"python -m pytest {self.test} --world-",
+                option=f"{wrapper}python -m pytest {self.test} --world-",
                 **limits,
             )
         if self.folder:

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +13,16 @@ import pytest
 from kube_actors.faults import Traced
 from kube_actors.node.images import ImagePolicy, ImageStore, load
 from kube_actors.operators import Command, InvalidTest, OperatorTest, Record, run_once
-from kube_actors.operators.judge import Mask, outside_calls
-from kube_actors.operators.record import Moment
+from kube_actors.operators import search as search_test
+from kube_actors.operators.judge import Mask, Sign, outside_calls, unfinished_work
+from kube_actors.operators.plan import ImageUnusable
+from kube_actors.operators.record import Change, Key, Moment, Remark, RestartRequested
+from kube_actors.operators.report import Verdict, regression_tests
 from kube_actors.operators.run.pod_states import image_problem, transition
+from kube_actors.operators.run.real_pods import RealPods
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.run_cache.fingerprint import fingerprint
+from kube_actors.operators.search.acceptance import conclude
 from tests.node.real.archives import busybox, layout, saved, tar
 from tests.programs import KUBECTL
 
@@ -227,3 +233,81 @@ def test_a_crash_loop_is_the_machines_only_where_containers_have_one_user() -> N
     assert "db:1 of the pod db cannot be had" in image_problem(
         pod({"waiting": {"reason": "ErrImagePull"}})
     )
+
+
+@pytest.mark.parametrize(
+    ("remarks", "is_reordered", "is_error"),
+    [
+        ([], False, True),
+        ([Remark("fault", "api-status")], False, False),
+        ([RestartRequested()], False, False),
+        ([], True, False),
+    ],
+)
+def test_a_wrong_image_is_a_set_up_error_only_if_the_test_did_not_provoke_it(
+    remarks: list[Remark], is_reordered: bool, is_error: bool
+) -> None:
+    record = Record(0, moments=[Moment(0, 1, each) for each in remarks])
+    unused: Any = None
+    pods = RealPods(unused, unused, record, is_reordered=is_reordered)
+    with pytest.raises(ImageUnusable) if is_error else nullcontext():
+        pods._check_images(pod({"waiting": {"reason": "ErrImagePull"}}), "")
+
+
+@pytest.mark.parametrize(
+    ("phase", "ready", "signs"),
+    [
+        ("Running", "False", [Sign.BAD_CONDITION]),
+        ("Running", "True", []),
+        ("Succeeded", "False", []),
+    ],
+)
+def test_a_real_pod_that_never_gets_ready_is_unfinished_work(
+    phase: str, ready: str, signs: list[Sign]
+) -> None:
+    key = Key("", "pods", "default", "db")
+    status = {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]}
+    obj = pod(RUNNING) | {"status": status}
+    record = Record(0, [Moment(0, 0, Change(1, key, None, obj))], {key: obj}, images={})
+    assert [each.sign for each in unfinished_work(record, 0)] == signs
+
+
+@pytest.mark.system("runc", "busybox", "nft", "kubectl")
+@pytest.mark.parametrize("is_calling", [False, True])
+def test_endless_calls_to_a_real_pod_count_but_not_its_probes(
+    project: Path, is_calling: bool
+) -> None:
+    store_image(project, busybox(), Cmd=["sleep", "1000"])
+    probe = "livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 2, failureThreshold: 1000}"
+    calls = "while :; do busybox nc $address 80 2>/dev/null; sleep 3; done"
+    script = CALLER.partition("sleep 13")[0] + (calls if is_calling else "sleep 1000")
+    setup = POD.replace("}]}", f", {probe}}}]}}")
+    test = OperatorTest(Command(script), setup=setup, runtime="oci", without="idempotent")
+    record = run_once(test, 0)
+    signs = [each.sign for each in unfinished_work(record, 0)]
+    assert (signs, outside_calls(record)) == ([Sign.FAILING_CONNECTION] * is_calling, set())
+
+
+@pytest.mark.system("runc", "busybox", "nft", "kubectl")
+def test_a_strict_search_fails_if_an_engine_cannot_be_asked(project: Path) -> None:
+    store_image(project, busybox(), Cmd=["sleep", "1000"])
+    (project / "podman").write_text("#!/bin/sh\necho broken >&2; exit 1")
+    operator = Command(CALLER.partition("sleep 13")[0] + "sleep 1000")
+    test = OperatorTest(operator, setup=POD, runtime="oci", schedules=1, without="idempotent")
+    with pytest.warns(RuntimeWarning, match="may be outdated"):
+        (finding,) = search_test(test, strict=True).findings
+    assert finding.text == "the image site:1 may be outdated: podman failed: broken"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="commands need Linux")
+def test_a_doubtful_image_is_one_warning_whose_test_says_how_to_run_it() -> None:
+    test = OperatorTest(Command("true", skip_idle=False))
+    test.runtime = "oci"
+    record = Record(0, image_doubts={"site:1": "podman failed"})
+    verdict = Verdict(record, Mask(), test=test)
+    verdict.doubt_images(record)
+    verdict.doubt_images(record)
+    conclude(verdict, frozenset(), strict=True, searched=True)
+    assert [each.invariant for each in verdict.findings] == ["current-image"]
+    command = "#   unshare --map-auto --map-root-user python -m pytest FILE\n"
+    assert command in regression_tests(test, verdict.findings)

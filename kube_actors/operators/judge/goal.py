@@ -149,12 +149,13 @@ def without_probes(lines: Sequence[LogLine]) -> list[LogLine]:
 
 
 def unfinished_work(record: Record, steps: int) -> list[Unmet]:
-    """List a run's ``unmet_goals``, its first endless retry, and writes denied at its start.
+    """List a run's ``unmet_goals``, unready pods, first endless retry, and early denied writes.
 
     Retries do not count if all goals are met and every custom object says that it is ready: what
     fails is then optional.
     """
     problems = unmet_goals(record, steps)
+    problems += _unready_pods(record, {unmet.key for unmet in problems})
     if problems or not _all_ready(record):
         problems += endless_retries(record, steps)[:1]
     if steps and not problems and not any(real_work(record.moments)):
@@ -166,9 +167,28 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
     """Yield what was denied or kept failing in a fault-free run, while the work was done."""
     denied = {line.about for line in record.lines if line.code == 403}
-    if _all_ready(record) and not unmet_goals(record, steps):
+    if _all_ready(record) and not (unmet_goals(record, steps) or _unready_pods(record, ())):
         denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
     return (Exempted(OPTIONAL, subject) for subject in sorted(denied))
+
+
+def _unready_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
+    """List the real pods that run but are not ready, except the ``known`` ones.
+
+    They are no ``unmet_goals``, since those may excuse a difference.
+    """
+    if record.images is None:
+        return []
+    changed = {change.key for change in record.changes} - _bystanders(record)
+    return [
+        Unmet(Sign.BAD_CONDITION, key, "Ready=False", condition.get("message", ""))
+        for key, obj in sorted(record.end.items())
+        if key[:2] == ("", "pods") and key in changed and key not in known
+        if obj.get("status", {}).get("phase") == "Running"
+        and "deletionTimestamp" not in obj["metadata"]
+        for condition in obj["status"].get("conditions") or ()
+        if (condition.get("type"), condition.get("status")) == ("Ready", "False")
+    ]
 
 
 def _all_ready(record: Record) -> bool:
@@ -367,6 +387,8 @@ def _is_still_retried(times_s: list[float], end_s: float) -> bool:
 def _failed_connections(record: Record) -> Iterator[tuple[float, Unmet]]:
     for at_s, target in record.refusals:
         yield at_s, Unmet(Sign.FAILING_CONNECTION, subject=target)
+    for at_s in record.pod_refusals:
+        yield at_s, Unmet(Sign.FAILING_CONNECTION, subject="a pod or Service")
 
 
 def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, Unmet]]:

@@ -32,9 +32,10 @@ INVARIANTS: Mapping[str, str] = {
     "alive": "the operator starts and does not crash-loop",
     "progress": "without faults the operator acts on the scenario, and no write is forbidden",
     "goal": "without faults the operator finishes its work, or else a pass means little",
+    "current-image": "Docker and Podman answer, so that no pod runs an outdated image",
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
 }
-WARNINGS = ("idempotent", "no-leak", "goal")
+WARNINGS = ("idempotent", "no-leak", "goal", "current-image")
 """The invariants that an operator may violate on purpose, if it does so without any fault."""
 SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
 """The invariants whose violation no longer wait can undo."""
@@ -244,6 +245,8 @@ class Record:
         supplied: The objects that the setup and the steps applied.
         has_coarse_jumps: Whether waits may have ended seconds late, so that it proves nothing.
         images: The IDs of the real images that its pods ran, by name; None if pods are simulated.
+        image_doubts: Why Docker or Podman may have a newer one of those images, by name.
+        pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
     """
 
@@ -266,6 +269,8 @@ class Record:
     logged_names: tuple[SecretValue, ...] = field(default=(), kw_only=True)
     supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
     images: dict[str, str] | None = field(default=None, kw_only=True, repr=False)
+    image_doubts: dict[str, str] = field(factory=dict, kw_only=True, repr=False)
+    pod_refusals: list[float] = field(factory=list, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
 

@@ -4,7 +4,7 @@ All of them show the same findings, and none decides anything.
 """
 
 from kube_actors.operators.report.files import junit_xml, operator_name, write_report
-from kube_actors.operators.report.regression import regression_tests
+from kube_actors.operators.report.regression import WITH_USER_IDS, regression_tests
 from kube_actors.operators.report.startup import describe_start_failure
 from kube_actors.operators.report.timeline import changed_fields
 from kube_actors.operators.report.verdict import (
@@ -28,6 +28,7 @@ __all__ = [
     "OperatorBroken",
     "RunResult",
     "Verdict",
+    "WITH_USER_IDS",
     "abbreviate",
     "changed_fields",
     "describe_goals",

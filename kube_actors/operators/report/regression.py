@@ -12,6 +12,13 @@ from kube_actors.operators.record import WARNINGS
 from kube_actors.operators.report.verdict import Diagnosis
 from kube_actors.operators.runners import as_given
 
+WITH_USER_IDS = "unshare --map-auto --map-root-user"
+"""The words before a command that give it the subordinate IDs which ``kube-actors test`` maps."""
+_HOW_TO_RUN = f"""\
+# Without root, an image that changes its user needs your subordinate IDs. Run this file with:
+#   {WITH_USER_IDS} python -m pytest FILE
+"""
+
 
 def regression_tests(
     test: OperatorTest, findings: Sequence[Diagnosis], strict: bool = False
@@ -31,7 +38,7 @@ def regression_tests(
     imported = type(given).__name__
     if test.deployment:
         imported += ", read_deployment"
-    parts = [f"from kube_actors.operators import {imported}\n"]
+    parts = [f"{_HOW_TO_RUN if test.runtime else ''}from kube_actors.operators import {imported}\n"]
     names = set()
     for number, finding in enumerate(findings, 1):
         if finding.faults:

@@ -22,6 +22,7 @@ from kube_actors.operators.record import (
     INVARIANTS,
     CleanUpStarted,
     Exited,
+    Facts,
     Record,
     Remark,
     RestartRequested,
@@ -203,6 +204,17 @@ class Verdict:
         if self.test:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
+    def doubt_images(self, record: Record) -> None:
+        """Warn, once for each, of the images in a run of which an engine may have a newer one."""
+        name = "current-image"
+        for image, doubt in record.image_doubts.items():
+            run = evolve(record, violations={})
+            run.violate(name, f"the image {image} may be outdated", Facts(f": {doubt}"))
+            warning = Diagnosis(name, (), run)
+            is_wanted = not (self.test and name in self.test.without)
+            if is_wanted and all(known.id != warning.id for known in self.warnings):
+                self.warnings.append(warning)
+
     @property
     def passed(self) -> bool:
         """True if nothing was found, by a search that could have found something."""
@@ -274,6 +286,7 @@ class Verdict:
                 "race": self.fault_free_runs > 1,
                 "path-independence": test.example,
                 "drift": test.example,
+                "current-image": test.runtime,
                 **dict.fromkeys(("final-state", "no-loss"), self.runs),
                 **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
             }

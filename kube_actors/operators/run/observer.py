@@ -34,7 +34,7 @@ from kube_actors.operators.record import (
     redact_remark,
     redact_secret,
 )
-from kube_actors.operators.runners import Output
+from kube_actors.operators.runners import A_POD, Output
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
 
@@ -131,7 +131,10 @@ class Observer:
 
     def refused(self, target: str) -> None:
         """Record that the operator failed to connect to ``target``."""
-        self._record.refusals.append((round(self.clock(), 4), target))
+        if target == A_POD:
+            self._record.pod_refusals.append(round(self.clock(), 4))
+        else:
+            self._record.refusals.append((round(self.clock(), 4), target))
 
     def on_request(self, line: Traced) -> None:
         """Record a request, a watch event or an injected fault."""

@@ -17,6 +17,7 @@ from kube_actors.campaign import describe_exception
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.faults import ApiFault, FaultRule
+from kube_actors.node import images
 from kube_actors.node.runtimes import SimulatedRuntime
 from kube_actors.operators.deployment import Pod
 from kube_actors.operators.plan import (
@@ -144,6 +145,8 @@ class OperatorRun(ClusterRun[Record]):
     def drive(self, main: Callable[[], Awaitable[None]]) -> None:
         """Run ``main`` on the clock that the operator needs. Raises as ``run_once`` does."""
         parent = runs_directory(self._test.operator)
+        if self._test.runtime:
+            images.wake_podman()
         try:
             with TemporaryDirectory(prefix="kube-actors-trial-", dir=parent) as self._directory:
                 self._test.operator.drive(main, self.seed)
@@ -242,7 +245,8 @@ class OperatorRun(ClusterRun[Record]):
             observer.note("a command runs at the machine's date, not at that of the scenario")
         self._user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
-            self._real_pods = RealPods(cluster, observer, self.record)
+            is_reordered = bool(self._schedule) and self._timing.learned
+            self._real_pods = RealPods(cluster, observer, self.record, is_reordered=is_reordered)
             self.tasks.start_soon(self._real_pods.follow)
         namespace, token = await self._user.prepare()
         network = await self._real_pods.admit(self.tasks, namespace) if self._real_pods else None

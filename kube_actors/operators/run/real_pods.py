@@ -2,9 +2,11 @@
 
 import math
 import socket
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address, ip_network
+from itertools import product
 from typing import Final
 
 import anyio
@@ -15,9 +17,9 @@ from kube_actors.api import Object
 from kube_actors.cluster import Cluster
 from kube_actors.host import has_other_ids, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
-from kube_actors.node.runtimes import ImageSpec, ImageState
+from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
 from kube_actors.operators.plan import ImageUnusable
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import Record, RestartRequested
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.pod_states import (
     container_statuses,
@@ -25,7 +27,7 @@ from kube_actors.operators.run.pod_states import (
     open_questions,
     transition,
 )
-from kube_actors.operators.runners import RealNetwork
+from kube_actors.operators.runners import A_POD, RealNetwork
 from kube_actors.operators.stand_ins import StandIns
 from kube_actors.outbound import connect_tcp
 
@@ -35,10 +37,16 @@ _NOT_MAPPED: Final = "run this below `unshare --map-auto --map-root-user`"
 
 
 class RealPods:
-    """Follows the pods on a cluster's real nodes, and notes their images in the record."""
+    """Follows the pods on a cluster's real nodes, and notes their images in the record.
 
-    def __init__(self, cluster: Cluster, observer: Observer, record: Record) -> None:
-        self._cluster, self._observer = cluster, observer
+    A run ``is_reordered`` if it varies the schedule of one that has passed.
+    """
+
+    def __init__(
+        self, cluster: Cluster, observer: Observer, record: Record, *, is_reordered: bool = False
+    ) -> None:
+        self._cluster, self._observer, self._record = cluster, observer, record
+        self._is_reordered = is_reordered
         self._images = record.images = dict[str, str]()
         self._deadlines_s: dict[tuple[str, str], float] = {}
         """The end of the wait for each open question, on a clock that stands during pulls."""
@@ -60,7 +68,11 @@ class RealPods:
         for record in await self._resolve(namespace, host):
             with suppress(ValueError):  # It may be an alias.
                 if any(ip_address(record) in cidr for cidr in cidrs):
-                    return await connect_tcp(record, port)
+                    try:
+                        return await connect_tcp(record, port)
+                    except OSError:
+                        self._observer.refused(A_POD)
+                        raise
         raise socket.gaierror(f"the cluster has no host {host}")
 
     async def _resolve(self, namespace: str, host: str) -> tuple[str, ...]:
@@ -100,17 +112,32 @@ class RealPods:
         while True:
             changed = observer.next_change("pods", "events")
             for pod in self._pods():
-                if problem := image_problem(pod, one_user):
-                    raise ImageUnusable(problem)
+                self._check_images(pod, one_user)
                 for container in container_statuses(pod):
                     _, is_real, digest = container.get("imageID", "").rpartition("sha256:")
                     if is_real:
                         self._images[container["image"]] = is_real + digest
             if self._has_pull():
                 await self._await_pulls()
+            self._record.image_doubts |= {
+                name: status.message
+                for name, status in self._statuses(lambda pod: True)
+                if status.state is ImageState.PRESENT and status.message
+            }
             # A node that only asks Docker or Podman for an image does not say so.
             with anyio.move_on_after(4 * _LOOK_S if self.are_changing() else None):
                 await changed.wait()
+
+    def _check_images(self, pod: Object, one_user: str) -> None:
+        """Raise ImageUnusable, unless what the test did to the operator may be the cause.
+
+        The oracles then judge the pod, as they would a simulated one.
+        """
+        if not (problem := image_problem(pod, one_user)):
+            return
+        is_restarted = image_problem(pod) and RestartRequested() in self._record.remarks
+        if not (self._is_reordered or is_restarted or self._record.injected):
+            raise ImageUnusable(problem)
 
     async def _await_pulls(self) -> None:
         self._is_pulling = True
@@ -122,15 +149,22 @@ class RealPods:
         self._is_pulling = False
 
     def _has_pull(self) -> bool:
+        statuses = self._statuses(lambda pod: transition(pod) == "starting")
+        return any(status.state is ImageState.PULLING for _, status in statuses)
+
+    def _statuses(self, is_wanted: Callable[[Object], bool]) -> Iterator[tuple[str, ImageStatus]]:
+        """Yield the name of each image of the wanted pods, with what each node says about it."""
         runtimes = [each.runtime for each in self._cluster.faults.machines.values() if each.runtime]
-        return any(
-            runtime.image(pod["metadata"]["uid"], ImageSpec(each["image"], "command" in each)).state
-            is ImageState.PULLING
-            for pod in self._pods()
-            if transition(pod) == "starting"
-            for each in (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"])
-            for runtime in runtimes
-        )
+        for pod in filter(is_wanted, self._pods()):
+            containers = (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"])
+            specs = [ImageSpec(each["image"], "command" in each) for each in containers]
+            specs += (
+                ImageSpec(each["image"].get("reference", ""), volume=f"volume/{each['name']}")
+                for each in pod["spec"].get("volumes", ())
+                if each.get("image")
+            )
+            for spec, runtime in product(specs, runtimes):
+                yield spec.image, runtime.image(pod["metadata"]["uid"], spec)
 
     def _pods(self) -> list[Object]:
         return [obj for key, obj in self._observer.objects.items() if key[:2] == ("", "pods")]

@@ -12,6 +12,8 @@ import anyio
 from kube_actors.node.runtimes.process import group_members
 from kube_actors.serialization import InputError, read_text
 
+A_POD = "a pod or Service"
+"""The target of a failed connection inside the network of real pods, which is no missing server."""
 _PERIOD_S = 1.0
 _REFUSED, _NO_ROUTE = "AttemptFails", "OutNoRoutes"
 
@@ -19,22 +21,24 @@ _REFUSED, _NO_ROUTE = "AttemptFails", "OutNoRoutes"
 async def watch_refusals(group: int, refused: Callable[[str], None], is_joined: bool) -> None:
     """Call ``refused`` whenever the kernel has counted more failures of a process group.
 
-    If it ``is_joined`` to the pods' network, the counters are older than the group, and only the
-    addresses outside the cluster count: a pod that refuses is no missing server.
+    If it ``is_joined`` to the pods' network, the counters are older than the group, and only
+    ``A_POD`` can refuse.
     """
-    counters = (_NO_ROUTE,) if is_joined else (_REFUSED, _NO_ROUTE)
-    failures = math.inf if is_joined else 0
+    outside = "a server outside the API"
+    counters = {outside: [_NO_ROUTE]}
+    counters.setdefault(A_POD if is_joined else outside, []).append(_REFUSED)
+    failures = dict.fromkeys(counters, math.inf if is_joined else 0)
     pid = None
     for attempt in count():
         await anyio.sleep(_PERIOD_S)
         # The search reads all of /proc and may never succeed, so it runs only at powers of two.
         if pid is None and attempt.bit_count() <= 1:
             pid = _isolated_member(group)
-        with suppress(InputError):
-            previous = failures
-            failures = _failures(pid, counters) if pid else previous
-            if failures > previous:
-                refused("a server outside the API")
+        for target, previous in failures.items():
+            with suppress(InputError):
+                failures[target] = _failures(pid, counters[target]) if pid else previous
+                if failures[target] > previous:
+                    refused(target)
 
 
 def _isolated_member(group: int) -> int | None:

@@ -27,6 +27,8 @@ class Judge:
     def add_probe(self, probe: Probe) -> None:
         """Add the finding and the warning of a scenario's fault-free runs."""
         verdict, name = self._verdict, probe.scenario.name
+        if probe.record:
+            verdict.doubt_images(probe.record)
         if probe.finding:
             reference = probe.finding.reference or verdict.fault_free
             add_finding(verdict.findings, evolve(probe.finding, scenario=name, reference=reference))
@@ -44,6 +46,7 @@ class Judge:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         verdict.match_patterns(record)
+        verdict.doubt_images(record)
         findings = self._findings(name, Plan(SEED, faults, replay), record)
         if record.moments and not findings:
             verdict.exempted.update(self.references[name].exempted(record))

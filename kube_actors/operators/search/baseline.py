@@ -127,6 +127,8 @@ class Baseline:
         fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
         same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
         same_leaks = fresh.leaks <= mask.leaks
+        if fresh.image_doubts.keys() != cached.image_doubts.keys():
+            return False
         return (
             same_writes and same_leaks and not (failures(fresh) or self.differences(fresh, cached))
         )
@@ -395,6 +397,7 @@ class Baseline:
         verdict = self.verdict
         verdict.exempted.update(exempted_in(record, verdict.mask))
         verdict.match_patterns(record)
+        verdict.doubt_images(record)
         for name in record.violations:
             diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
             if all(finding.invariant != name for finding in diagnoses):

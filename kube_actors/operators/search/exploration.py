@@ -294,6 +294,7 @@ class _Runs:
             verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         verdict.match_patterns(record)
+        verdict.doubt_images(record)
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
         verdict.covered.update(happened)
         if plan.origin == "seed":
