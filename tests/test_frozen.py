@@ -187,7 +187,8 @@ def test_attrs_runs_only_for_methods_that_are_needed() -> None:
         cls = plain(frozen)
         assert spy.call_count == 0
         one = cls(1)
-        assert (one.b, spy.call_count) == ("b", 1)
+        assert (one.b, spy.call_count) == ("b", 0)
+        assert (len(attrs.fields(cls)), spy.call_count) == (2, 1)
         assert spy.call_args.kwargs == {"repr": False, "eq": False}
         assert (one == cls(1), hash(one) == hash(cls(1)), spy.call_count) == (True, True, 2)
         assert spy.call_args.kwargs == {"repr": False}

@@ -209,9 +209,8 @@ class FaultRule:
     def _check_types(self) -> None:
         for name in _LISTS:
             value = getattr(self, name)
-            if isinstance(value, str | list):
-                value = (value,) if isinstance(value, str) else tuple(value)
-                object.__setattr__(self, name, value)
+            if isinstance(value, list):
+                object.__setattr__(self, name, value := tuple(value))
             if not isinstance(value, tuple) or not all(isinstance(each, str) for each in value):
                 raise Malformed(name, f"expected a tuple of strings, got {value!r}")
 

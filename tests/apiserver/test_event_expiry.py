@@ -98,7 +98,7 @@ def test_a_stored_events_age_is_that_of_its_newest_timestamp(
     assert age_s(event("e", creationTimestamp=EARLY, **metadata) | fields, 100) == expected_s
 
 
-@pytest.mark.parametrize("ttl", [-1, float("nan"), "1h", None, True])
+@pytest.mark.parametrize("ttl", [-1, float("nan"), "long", None, True])
 def test_an_invalid_ttl_is_rejected(ttl: Any) -> None:
     with pytest.raises(InvalidConfig, match="event_ttl_s takes a number of seconds"):
         Cluster(1, 0, event_ttl_s=ttl)

@@ -61,7 +61,7 @@ async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis()
         assert (done.returncode, done.stdout.strip()) == (2, b"hi")
         with pytest.raises(StatusError, match="container x is not valid"):
             await cluster.client.exec("default", "a", ["ls"], container="x")
-        with pytest.raises(TypeError, match="list of strings"):
+        with pytest.raises(TypeError, match="command takes a list"):
             await cluster.client.exec("default", "a", "ls -l")
         cluster.chaos("kill", "node/node-1")
         with pytest.raises(StatusError, match=r"error dialing backend: kubelet/node-1 .* discon"):

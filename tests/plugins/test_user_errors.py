@@ -35,7 +35,7 @@ def pod(name, image="app"):
         (lambda: SchedulerPlugin("A", score=one), r"A's score must be a function\(pod, node\)"),
         (lambda: SchedulerPlugin("A", score=two, weight="2"), "from 1 to 100, not '2'"),
         (lambda: Mutating("pods", one), r"function\(obj, request\), not one"),
-        (lambda: Result(requeue_after_s="5"), "number of seconds"),
+        (lambda: Result(requeue_after_s="soon"), "number of seconds"),
         (lambda: Child("a", awaiting, "always"), "'permanent', .* not 'always'"),
     ],
 )
@@ -79,7 +79,10 @@ async def test_a_function_that_must_be_async_or_an_app_is_told_so(caplog):
         1, 1, runtime="simulated", listen=None, images=images, controllers=only()
     ) as cluster:
         cluster.spawn("mine", two, restart="temporary")
-        for name, message in (("sync", "is not async"), ("swapped", "send), not 80")):
+        for name, message in (
+            ("sync", "is not async"),
+            ("swapped", "app takes a function, not 80"),
+        ):
             await cluster.client.create(pod(name, name))
             await cluster.wait_for(f"pod/{name}", "jsonpath={.status.phase}=Failed")
             assert message in await cluster.pod(name).logs()

@@ -84,7 +84,7 @@ def test_many_iterations_at_one_instant_are_not_a_livelock() -> None:
 
 
 def test_invalid_arguments_raise_errors_with_a_remedy() -> None:
-    with pytest.raises(TypeError, match=r"as in run\(main\)"):
+    with pytest.raises(TypeError, match="pass the function, do not call it"):
         kube_actors.run(one_pod())
     with pytest.raises(ValueError, match="add virtual_time=True"):
         kube_actors.run(one_pod, seed=1)

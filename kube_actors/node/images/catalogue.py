@@ -224,13 +224,6 @@ def full_name(name: str) -> str:
     return f"{host}/{path}@{digest}" if digest else f"{host}/{path}:{tag}"
 
 
-def local_name(name: str) -> str:
-    """Return the full name that Podman gives an image that was built as ``name``."""
-    full = full_name(name)
-    short = full.removeprefix(f"{HUB}/").removeprefix("library/")
-    return full if short == full or name.startswith(f"{HUB}/") else f"localhost/{short}"
-
-
 def repository_of(name: str) -> tuple[str, str]:
     """Return an image's registry and path: ``("docker.io", "library/nginx")`` for ``nginx:1``."""
     if name.startswith(f"{HUB_ALIAS}/"):
