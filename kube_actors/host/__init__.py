@@ -109,7 +109,11 @@ else:
                 "is_real_root",
                 "mapped_ranges",
             ],
-            "kube_actors.host.user_namespace": ["as_real_user", "enter_user_namespace"],
+            "kube_actors.host.user_namespace": [
+                "as_namespace_root",
+                "as_real_user",
+                "enter_user_namespace",
+            ],
         },
     )
 

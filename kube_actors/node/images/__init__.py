@@ -44,7 +44,7 @@ else:
         {
             "kube_actors.node.images.archives": ["load"],
             "kube_actors.node.images.dockerfile": ["Stage", "read_dockerfile"],
-            "kube_actors.node.images.engines": ["has_engine"],
+            "kube_actors.node.images.engines": ["has_engine", "wake_podman"],
             "kube_actors.node.images.entries": ["parse_images"],
             "kube_actors.node.images.layers": ["BadImage"],
             "kube_actors.node.images.owners": ["owned_root"],
