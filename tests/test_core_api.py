@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from contextlib import AbstractAsyncContextManager
 from datetime import timedelta
+from enum import Enum
 from functools import partial
 
 import anyio
@@ -195,6 +196,7 @@ async def test_a_cluster_that_does_not_run_says_so(has_run, tmp_path):
         (lambda: Cluster(nodes=[NodeSpec("simulated")], runtime="process"), "runtime='process' is"),
         (lambda: Cluster(nodes=[NodeSpec("simulated")], isolation="none"), "isolation='none' is"),
         (lambda: Cluster(nodes=0, engine=lambda actor: 0, disk=lambda n: 0), "disk is ignored"),
+        (lambda: Cluster(nodes=0, data_dir=""), "is the working directory"),
         (lambda: Cluster(nodes=0, timings=Timings(node_grace_s=5)), "turn NotReady"),
     ],
 )
@@ -211,6 +213,17 @@ async def test_an_argument_that_a_request_ignores_warns():
         with pytest.warns(RuntimeWarning, match="namespace='default' is ignored"):
             await client.apply(elsewhere, namespace="default")
         await client.apply([elsewhere, CONFIG_MAP], namespace="default")
+        with pytest.raises(ValueError, match="would delete all"):
+            await client.delete_collection("clusterroles", "default")
+        assert await client.items("clusterroles")
+        for call, text in (
+            (partial(client.delete_collection, "pv", "a", label_selector="a"), "namespace is"),
+            (partial(client.items, "pods", "*"), "no namespace can be called"),
+            (partial(client.wait_for, "cm/a,b", "delete"), "names nothing"),
+            (partial(cluster.faults.is_up, "node-1"), "did you mean 'node/node-1'"),
+            (partial(cluster.faults.pause("node/node-1").release, "node-1"), "'node-1' is ignored"),
+        ):
+            assert text in str(await answer(call, {}))
         with pytest.warns(RuntimeWarning, match="namespace='shop' is ignored"):
             await client.wait_for("configmap/default/a", "create", namespace="shop")
         with pytest.warns(RuntimeWarning, match="validation='Ignore' is ignored"):
@@ -223,6 +236,8 @@ async def test_odd_values_that_worked_in_a_release_still_do():
     async with simulated() as cluster:
         client = cluster.client
         created = await client.create(CONFIG_MAP, dry_run=0)
+        assert await client.items("cm", Enum("Space", {"DEFAULT": "default"}, type=str).DEFAULT)
+        assert NodeSpec(cpu=0.5, memory=1024) == NodeSpec(cpu="0.5", memory="1024")
         version = int(created["metadata"]["resourceVersion"])
         assert await client.get("cm", "a", None, subresource=None, resource_version=version)
         with pytest.warns(RuntimeWarning, match="limit takes an integer, not '1'"):

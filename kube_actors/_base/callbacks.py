@@ -1,6 +1,7 @@
 """Checks the functions that users plug into a cluster, so that a mistake fails where it is made."""
 
 import inspect
+from collections.abc import Iterator
 from typing import Any, Final, TypeVar
 
 T = TypeVar("T")
@@ -43,12 +44,12 @@ def _described(function: Any) -> str:
 def plain_result(what: str, result: T) -> T:
     """Return what a user's plain function has returned, unless that is a promise of a result.
 
-    Coroutines and generators count as true, so a check that returned one would always pass.
+    Coroutines and iterators count as true, so a check that returned one would always pass.
     """
     if inspect.isawaitable(result) or inspect.isasyncgen(result):
         if inspect.iscoroutine(result):
             result.close()
         raise TypeError(f"{what} cannot be async: write it with `def`, and await nothing in it")
-    if inspect.isgenerator(result):
-        raise TypeError(f"{what} returns a generator, which is always true: wrap it in all()")
+    if isinstance(result, Iterator):
+        raise TypeError(f"{what} returns an iterator, which is always true: wrap it in all()")
     return result

@@ -20,7 +20,7 @@ from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
 from kube_actors.client.waiting import Written, wait_for
 from kube_actors.client.warning_log import WarningLog
-from kube_actors.serialization import checked, warn_ignored
+from kube_actors.serialization import Duration, checked, warn_ignored
 
 T = TypeVar("T")
 Objects = list[Object]
@@ -233,7 +233,7 @@ class Client(Verbs, PodStreaming):
         target: str,
         condition: Written | Sequence[Written] = "",
         *,
-        timeout_s: float | None = 30.0,
+        timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
     ) -> Object | None:
         """Wait until an object meets a condition, like ``kubectl wait``.

@@ -297,4 +297,8 @@ def summary(obj: Object | None) -> str:
         # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.
         is_bad = each.get("status") != "True" or "Fail" in str(each.get("type"))
         parts.append(f"{text} ({told})" if told and is_bad else text)
+    observed = status.get("observedGeneration")
+    generation = (obj.get("metadata") or {}).get("generation")
+    if isinstance(observed, int) and observed < (generation or 0):
+        parts.append(f"as of generation {observed} of {generation}")
     return ", ".join(parts) or "its status is empty"

@@ -10,10 +10,12 @@ from kube_actors._base.near_miss import closest
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
 from kube_actors.client.verbs import Verbs
-from kube_actors.serialization import warn_ignored
+from kube_actors.serialization import warn_caller, warn_ignored
 
 _TARGET: Final = re.compile(r"(?P<path>[^\[/][^\[]*(?<!/))(?:\[(?P<labels>[^\[\]]+)\])?")
 _VERSION: Final = re.compile(r"v[0-9]+((alpha|beta)[0-9]+)?")
+_ANY_NAMES: Final = ("rbac.authorization.k8s.io", "certificates.k8s.io", "storage.k8s.io")
+"""The groups with kinds whose names need not be DNS names."""
 _FORMS: Final = "kind/name, kind/namespace/name, kind/web-* or kind[app=web]"
 
 
@@ -60,6 +62,12 @@ class ObjectTarget:
             and fnmatchcase(metadata.get("namespace", ""), self.namespace)
             and (self.selector is None or self.selector.matches(metadata.get("labels") or {}))
         )
+
+    def name_of(self, obj: Object) -> str:
+        """Name one of the target's objects, with its namespace if there may be several."""
+        metadata = obj["metadata"]
+        place = f"{metadata['namespace']}/" if _is_glob(self.namespace) else ""
+        return f"{self.kind.kind.lower()}/{place}{metadata['name']}"
 
     def hint(self, objects: Iterable[Object]) -> str:
         """Return "; did you mean …?" if one of a kind's objects has nearly this name."""
@@ -111,6 +119,10 @@ async def find_target(
         raise _NoKind(word, f"a target must be {_FORMS}: {error}") from None
     if own and not kind.namespaced:
         raise ValueError(f"the target {text!r} has a namespace, which {kind.plural} do not have")
+    if own and not re.fullmatch("[a-z0-9*?-]+", own):
+        raise ValueError(f"a target must be {_FORMS}, not {text!r}")
+    if kind.group not in _ANY_NAMES and re.search(r"[\s,A-Z]", name):
+        warn_caller(f"the target {text!r} names nothing: a name has no blank, comma or capital")
     if own and namespace and own != namespace:
         warn_ignored(f"namespace={namespace!r}", f"the target {text!r} has its own")
     place = own or namespace or ("*" if labels and not name else default)

@@ -30,6 +30,7 @@ from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 from kube_actors.client.warning_log import WarningLog
+from kube_actors.serialization import warn_ignored
 
 _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
@@ -79,6 +80,8 @@ class FailoverTransport:
         self.retry_s = retry_s
         self._metrics = metrics
         self.warnings: WarningLog | None = None
+        self.has_fixed_user = False
+        """True if credentials decide the user, whatever the requests name."""
         self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
     @property
@@ -119,11 +122,13 @@ class FailoverTransport:
             retry_s=retry_s,
             metrics=self._metrics,
         )
-        transport.warnings = self.warnings
+        transport.warnings, transport.has_fixed_user = self.warnings, self.has_fixed_user
         return transport
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
         """Return a copy for another user; both share what they learn about server health."""
+        if self.has_fixed_user:
+            warn_ignored("user", "this client acts as the user of its kubeconfig")
         transport = copy.copy(self)
         transport.user, transport.groups = user, tuple(groups)
         return transport

@@ -6,9 +6,12 @@ A ``kind`` is a ``Kind`` or any name that kubectl accepts, or a ``custom_resourc
 """
 
 import builtins
+import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Literal, TypeVar, overload
 
+import anyio
 import orjson
 
 from kube_actors._base.compat_hooks import WritableOldAttribute, accepts_old_keywords
@@ -23,7 +26,7 @@ from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
 from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.watch import Watch
-from kube_actors.serialization import checked, warn_ignored
+from kube_actors.serialization import checked, warn_caller, warn_ignored
 
 T = TypeVar("T")
 PatchType = Literal["merge", "json", "strategic", "apply"]
@@ -34,6 +37,9 @@ _PATCH_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
 }
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
+_NAMESPACE = re.compile("[a-z0-9-]*")
+_NONE: frozenset[str] = frozenset()
+_SERVED_ATTEMPTS, _SERVED_POLL_S = 50, 0.1
 Query = tuple[tuple[str, str], ...]
 
 
@@ -59,6 +65,7 @@ class Verbs:
         self.namespace = namespace
         self.transport = transport
         self.kinds = kinds
+        self._defined = _NONE
 
     @property
     def actor(self) -> Actor:
@@ -76,16 +83,26 @@ class Verbs:
     async def _kind(self, kind: Kind | str | type) -> Kind:
         if isinstance(kind, type):
             kind = resource_name(kind)
-        try:
+        with suppress(UnknownKind):
             return self._known(kind)
-        except UnknownKind:
+        # A definition that this client has just written is served a moment later.
+        is_new = str(kind).lower().partition(".")[0] in self._defined
+        for left in reversed(range(_SERVED_ATTEMPTS if is_new else 1)):
             kinds = await self.discover()
-        try:
-            return kinds.find(str(kind))
-        except UnknownKind as error:
-            names = (name for each in kinds.all() for name in (each.plural, each.singular))
-            error.args = (f"{error}{did_you_mean(str(kind), names)}",)
-            raise
+            with suppress(UnknownKind):
+                return kinds.find(str(kind))
+            if left:
+                await anyio.sleep(_SERVED_POLL_S)
+        error = UnknownKind(str(kind))
+        names = (name for each in kinds.all() for name in (each.plural, each.singular))
+        error.args = (f"{error}{did_you_mean(str(kind), names)}",)
+        raise error
+
+    def _note_definition(self, definition: Object) -> None:
+        names = definition["spec"]["names"]
+        words = {names["plural"], names["kind"].lower(), *(names.get("shortNames") or ())}
+        is_gone = "deletionTimestamp" in definition["metadata"]
+        self._defined = self._defined - words if is_gone else self._defined | words
 
     def _known(self, kind: Kind | str | type) -> Kind:
         if isinstance(kind, Kind):
@@ -156,6 +173,8 @@ class Verbs:
             name = "patch" if method == "PATCH" else "object"
             raise TypeError(f"the {name} must be JSON-serializable: {error}") from None
         answer: Object = await self._call(ApiRequest(method, path, query, content_type, payload))
+        if answer.get("kind") == "CustomResourceDefinition" and "dryRun" not in dict(query):
+            self._note_definition(answer)
         return answer
 
     async def _get_path(self, path: str, accept: str = "application/json") -> Object:
@@ -266,7 +285,7 @@ class Verbs:
             limit=limit,
         ) + query_of(**{"continue": continue_})
         page = with_item_types(
-            await self._call(ApiRequest("GET", path_of(found, namespace), query))
+            await self._call(ApiRequest("GET", _collection(found, namespace), query))
         )
         return [from_object(kind, obj) for obj in page["items"]] if isinstance(kind, type) else page
 
@@ -382,6 +401,8 @@ class Verbs:
         Raises:
             ValueError: ``type`` is unknown.
         """
+        if type not in _PATCH_TYPES:
+            raise ValueError(f"type takes one of {', '.join(_PATCH_TYPES)}, not {type!r}")
         if type == "apply" and validation == "Ignore":
             warn_ignored("validation='Ignore'", "server-side apply always rejects unknown fields")
         found = await self._kind(kind)
@@ -438,7 +459,14 @@ class Verbs:
         found = await self._kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
-        path = path_of(found, self._place(found, namespace))
+        if namespace and not found.namespaced:
+            if not query:
+                raise ValueError(
+                    f"{found.plural} are in no namespace, so this would delete all of them: "
+                    "leave out namespace if you mean that"
+                )
+            warn_ignored("namespace", f"{found.plural} are in none")
+        path = _collection(found, self._place(found, namespace))
         answer = await self._send("DELETE", path, options, query)
         return with_item_types(answer) if "items" in answer else answer
 
@@ -524,7 +552,7 @@ class Verbs:
         )
 
         def request(found: Kind) -> ApiRequest:
-            return ApiRequest("GET", path_of(found, namespace), query, accept=accept)
+            return ApiRequest("GET", _collection(found, namespace), query, accept=accept)
 
         async def after_discovery() -> ApiRequest:
             return request(await self._kind(kind))
@@ -533,6 +561,13 @@ class Verbs:
             return Watch(self.transport, request(self._known(kind)), credit=credit, kind=kind)
         except UnknownKind:
             return Watch(self.transport, after_discovery, credit=credit, kind=kind)
+
+
+def _collection(kind: Kind, namespace: str | None) -> str:
+    """Return the path of a collection. The server answers for any namespace, with no objects."""
+    if namespace and not _NAMESPACE.fullmatch(namespace):
+        warn_caller(f"no namespace can be called {namespace!r}: pass a name, or None")
+    return path_of(kind, namespace)
 
 
 def _writing(dry_run: bool, validation: FieldValidation) -> Query:

@@ -20,7 +20,7 @@ from kube_actors.client.pager import PAGE_SIZE
 from kube_actors.client.targets import ObjectTarget, find_target
 from kube_actors.client.verbs import Verbs
 from kube_actors.client.watch import INITIAL_EVENTS_END
-from kube_actors.serialization import checked
+from kube_actors.serialization import Duration, checked, seconds_of
 
 Written = str | Callable[[Object], object]
 """A condition as users write it."""
@@ -39,6 +39,7 @@ class _Waiting:
         self.last: Object | None = None
         """Of several objects, the first that does not meet the condition."""
         self.trouble = ""
+        self.has_looked = False
 
     async def run(self) -> Object | None:
         backoff = Backoff(self._client.actor.random, max_s=1.0)
@@ -72,7 +73,7 @@ class _Waiting:
         is_replaced = objects and self.last and _uid(objects[0]) != _uid(self.last)
         if is_replaced and self.target.is_one and self._observe([]):
             return True
-        self.trouble, self.last = "", next(iter(objects), None)
+        self.trouble, self.last, self.has_looked = "", next(iter(objects), None), True
         candidates: Sequence[Object | None] = objects or (None,)
         while self._unmet:
             for obj in candidates:
@@ -138,6 +139,8 @@ async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
 async def _diagnosis(client: Verbs, waiting: _Waiting, unmet: Condition) -> str:
     """Describe the state that was last seen, and what the caller may have meant instead."""
     obj, target = waiting.last, waiting.target
+    if not waiting.has_looked:
+        return f"the API did not answer; {waiting.trouble}".removesuffix("; ")
     told = summary(obj)
     if obj is not None and not target.is_one:
         told = f"{obj['metadata']['name']}: {told}"
@@ -158,10 +161,11 @@ async def wait_for(
     target: str,
     condition: Written | Condition | Sequence[Written | Condition],
     *,
-    timeout_s: float | None = 30.0,
+    timeout_s: Duration | None = 30.0,
     namespace: str | None = None,
 ) -> Object | None:
     """Wait until a target meets a condition, and return the object; see ``Client.wait_for``."""
+    timeout_s = seconds_of(timeout_s)
     given = (
         [condition]
         if isinstance(condition, str) or not isinstance(condition, Sequence)

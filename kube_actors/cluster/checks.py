@@ -5,10 +5,14 @@ from contextlib import asynccontextmanager
 
 import anyio
 
-from kube_actors.api import Object
+from kube_actors.api import BUILTIN, Object
 from kube_actors.client import ObjectTarget, find_target, parse_condition
 from kube_actors.cluster.running import RunningCluster
 from kube_actors.invariants import InvariantViolation, Violation
+
+_DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
+_FIRST_READ_S = 1.0
+"""The time that the store gets to answer a check that does not wait."""
 
 Condition = str | Callable[[Object], object]
 
@@ -31,6 +35,9 @@ class _Check:
         self.on_failure: Callable[[Violation], None] = lambda violation: None
 
     async def wait(self, timeout_s: float | None, advice: str = "") -> None:
+        if timeout_s == 0:
+            with anyio.move_on_after(_FIRST_READ_S):
+                await self.mirror.changed()
         with anyio.move_on_after(timeout_s):
             await self.held.wait()
         if not self.held.is_set() and self.failure is not None:
@@ -48,7 +55,23 @@ class _Check:
         kind = self._target.kind
         return list(self.mirror.resources.get((kind.group, kind.plural), {}).values())
 
+    def _check_stored(self) -> None:
+        """Raise ValueError for a kind that the API serves from elsewhere than its own keys."""
+        kind = self._target.kind
+        if kind.definition is None:
+            is_stored = "watch" in kind.verbs and BUILTIN.storage(kind).group == kind.group
+        else:
+            definitions = self.mirror.resources.get(_DEFINITIONS, {})
+            is_stored = self.held.is_set() or ("", kind.group_resource) in definitions
+        if not is_stored:
+            raise ValueError(
+                f"{self._name} follows the store, which has no {kind.group_resource}: use wait_for"
+            )
+
     def _reason(self, obj: Object | None) -> str:
+        if obj and self._condition.state and self.held.is_set():
+            # A status stays in force until its controller has seen a newer spec.
+            obj = obj | {"metadata": obj["metadata"] | {"generation": 0}}
         try:
             return self._condition.reason(obj)
         except AssertionError as error:
@@ -58,14 +81,11 @@ class _Check:
         target = self._target
         if target.kind.plural not in plurals and self.held.is_set():
             return
-        matched = {
-            f"{target.kind.kind.lower()}/{obj['metadata']['name']}": obj
-            for obj in self._of_kind()
-            if target.matches(obj)
-        }
-        candidates: dict[str, Object | None] = {**matched} or {target.text: None}
-        results = ((name, self._reason(obj)) for name, obj in candidates.items())
-        name, text = next((each for each in results if each[1]), ("", ""))
+        self._check_stored()
+        matched: list[Object | None] = [*filter(target.matches, self._of_kind())] or [None]
+        results = ((obj, self._reason(obj)) for obj in matched)
+        obj, text = next((each for each in results if each[1]), (None, ""))
+        name = target.name_of(obj) if obj else target.text
         self.failure = self._violation(name, text) if text else None
         if self.failure is None:
             self.held.set()

@@ -68,7 +68,7 @@ from kube_actors.invariants import Violation
 from kube_actors.node.images import Image, ImagePolicy
 from kube_actors.raft import RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
-from kube_actors.serialization import checked, checked_as
+from kube_actors.serialization import Duration, checked, checked_as, seconds_of
 from kube_actors.store import Disk, Store
 
 if TYPE_CHECKING:
@@ -275,7 +275,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         target: str,
         condition: Condition | Sequence[Condition] = "",
         *,
-        timeout_s: float | None = 30.0,
+        timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
     ) -> dict[str, Any] | None:
         """Wait until an object meets a condition, and return it; see ``Client.wait_for``."""
@@ -290,7 +290,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         condition: Condition,
         *,
         namespace: str | None = None,
-        start_timeout_s: float | None = 60.0,
+        start_timeout_s: Duration | None = 60.0,
     ) -> AbstractAsyncContextManager[None]:
         """Check a condition after every change while an ``async with`` block lasts.
 
@@ -308,7 +308,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             ValueError: The target or the condition is invalid.
         """
         run = partial(self._current_run, "always")
-        return always(run, target, condition, namespace, start_timeout_s)
+        return always(run, target, condition, namespace, seconds_of(start_timeout_s))
 
     @checked
     async def eventually(
@@ -317,7 +317,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         condition: Condition,
         *,
         namespace: str | None = None,
-        timeout_s: float | None = 60.0,
+        timeout_s: Duration | None = 60.0,
     ) -> None:
         """Wait until a condition holds, however briefly. The arguments are those of ``always``.
 
@@ -325,7 +325,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             InvariantViolation: It did not hold within ``timeout_s`` seconds.
             ValueError: The target or the condition is invalid.
         """
-        await eventually(self._current_run("eventually"), target, condition, namespace, timeout_s)
+        run = self._current_run("eventually")
+        await eventually(run, target, condition, namespace, seconds_of(timeout_s))
 
     def mirror(self) -> Mirror:
         """Create a ``Mirror``: an in-memory copy of all API objects, like an informer cache.

@@ -56,6 +56,7 @@ from kube_actors.serialization.remedies_file import write_remedies
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
 from kube_actors.serialization.units import (
+    Duration,
     in_unit,
     parse_duration,
     parse_percentage,
@@ -92,6 +93,7 @@ __all__ = [
     "seconds_of",
     "camel_case",
     "Document",
+    "Duration",
     "InputError",
     "Malformed",
     "TooManyValues",

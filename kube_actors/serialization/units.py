@@ -2,9 +2,12 @@
 
 import re
 from datetime import timedelta
-from typing import Any, Final
+from typing import Any, Final, overload
 
 from kube_actors.serialization.errors import Malformed, shown
+
+Duration = float | str | timedelta
+"""Seconds, or a text such as ``5m``."""
 
 _UNITS_S: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 _NUMBER: Final = r"[0-9]{1,20}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}"
@@ -19,8 +22,14 @@ def parse_duration(text: str) -> float:
     return round(-total_s if text[0] == "-" else total_s, 9)
 
 
-def seconds_of(duration: str | timedelta) -> float:
+@overload
+def seconds_of(duration: Duration) -> float: ...
+@overload
+def seconds_of(duration: Duration | None) -> float | None: ...
+def seconds_of(duration: Duration | None) -> float | None:
     """Return the seconds of a duration; a bare number is in seconds. Raises Malformed."""
+    if not isinstance(duration, str | timedelta):
+        return duration
     if isinstance(duration, timedelta):
         return duration.total_seconds()
     return float(duration) if re.fullmatch(_NUMBER, duration) else parse_duration(duration)

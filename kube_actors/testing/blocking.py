@@ -5,6 +5,7 @@ Every call blocks, and raises the same exceptions as its async counterpart.
 """
 
 import atexit
+import builtins
 import os
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import (
@@ -36,11 +37,11 @@ from kube_actors.cluster import (
     RuntimeName,
 )
 from kube_actors.host import keep_on_fork
-from kube_actors.serialization import checked
+from kube_actors.serialization import Duration, checked
 from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.blocking_client import BlockingClient, BlockingVerbs
 from kube_actors.testing.blocking_faults import BlockingFaults
-from kube_actors.testing.proxies import Blocking, awaited, entered
+from kube_actors.testing.proxies import Blocking, awaited, call_through, entered, sparing_loop
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -184,7 +185,7 @@ class BlockingCluster(BlockingVerbs):
         Raises:
             NotRunning: The cluster is not running, or this is a forked child.
         """
-        return self._running_portal().call(partial(function, *args, **options))
+        return call_through(self._running_portal(), partial(function, *args, **options))
 
     def _running_portal(self) -> BlockingPortal:
         if self._loop is None:
@@ -252,7 +253,7 @@ class BlockingCluster(BlockingVerbs):
         condition: Condition,
         *,
         namespace: str | None = None,
-        start_timeout_s: float | None = 60.0,
+        start_timeout_s: Duration | None = 60.0,
     ) -> AbstractContextManager[None]:
         """Assert that a condition holds after every change of ``target``, during a ``with`` block.
 
@@ -272,17 +273,30 @@ class BlockingCluster(BlockingVerbs):
     @contextmanager
     def _checking(self, block: AbstractAsyncContextManager[None]) -> Iterator[None]:
         async def check(task_status: TaskStatus[anyio.Event]) -> None:
-            async with block:
-                task_status.started(done := anyio.Event())
-                await done.wait()
+            done, has_begun = anyio.Event(), False
 
+            async def watch() -> None:
+                nonlocal has_begun
+                async with block:
+                    has_begun = True
+                    task_status.started(done)
+                    await done.wait()
+
+            await sparing_loop(watch, raised)
+            if not has_begun:
+                task_status.started(done)
+
+        raised: builtins.list[BaseException] = []
         portal = self._running_portal()
         checking, done = portal.start_task(check)
         try:
-            yield
+            if not raised:
+                yield
         finally:
             portal.call(done.set)
             checking.result()
+            for error in raised:
+                raise error
 
     def _fault_changed(self, _: object) -> None:
         self.broken = True

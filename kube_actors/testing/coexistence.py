@@ -4,6 +4,10 @@ pytest has no public way to ask who owns a name. Where its private attributes ar
 functions leave our names as those of any other plugin.
 """
 
+import inspect
+import re
+import sys
+from collections.abc import Collection
 from types import ModuleType
 from typing import Any
 
@@ -30,19 +34,22 @@ def has_setting(parser: pytest.Parser, name: str) -> bool:
     return name in getattr(parser, "_inidict", ())
 
 
-def own_marker(item: Any, name: str) -> pytest.Mark | None:
-    """Return a test's closest marker ``name``, unless it is another project's.
+def is_own_marker(item: Any, marker: pytest.Mark, keywords: Collection[str]) -> bool:
+    """Tell our marker of an async test, which takes these keywords, from another project's.
 
-    It is theirs if they have declared it too, and the test's module imports nothing of ours.
+    It is ours if the suite uses this package. Otherwise it must fit ours, and, if the suite has
+    declared it too, show that by a keyword.
     """
-    marker: pytest.Mark | None = item.get_closest_marker(name)
-    if marker is None:
-        return None
-    lines = (line for line in item.config.getini("markers") if "kube_actors" not in line)
-    if all(line.partition(":")[0].partition("(")[0].strip() != name for line in lines):
-        return marker
     imported = vars(item.module).values() if getattr(item, "module", None) else ()
-    return marker if any(map(_is_ours, imported)) else None
+    if "kube_actors.cluster" in sys.modules or any(map(_is_ours, imported)):
+        return True
+    lines = (line for line in item.config.getini("markers") if "kube_actors" not in line)
+    is_declared = any(re.match(rf"\s*{marker.name}\b", line) for line in lines)
+    is_async = inspect.iscoroutinefunction(
+        inspect.unwrap(item.obj, stop=inspect.iscoroutinefunction)
+    )
+    fits = is_async and not marker.args and marker.kwargs.keys() <= {*keywords}
+    return fits and bool(marker.kwargs or not is_declared)
 
 
 def _is_ours(value: object) -> bool:

@@ -25,7 +25,20 @@ def marker_arguments(item: pytest.Item, name: str, parameters: Sequence[str]) ->
             similar = difflib.get_close_matches(keyword, parameters, 1)
             advice = f"did you mean {similar[0]}?" if similar else f"use {', '.join(parameters)}"
             reject(name, f"there is no argument {keyword!r}; {advice}")
-    return {**positional, **marker.kwargs}
+    arguments = {**positional, **marker.kwargs}
+    outer = {
+        key
+        for each in item.iter_markers(name)
+        for key in (*parameters[: len(each.args)], *each.kwargs)
+    }
+    if lost := sorted(outer - arguments.keys()):
+        warn(item, f"only the closest marker {name} counts: repeat {', '.join(lost)} in it")
+    return arguments
+
+
+def warn(item: pytest.Item, text: str) -> None:
+    """Warn, at a test's own line, of something that it asks for and does not get."""
+    item.warn(RuntimeWarning(text))
 
 
 def reject(name: str, problem: object) -> NoReturn:

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from kube_actors.testing import asyncio_fixtures
-from kube_actors.testing.coexistence import own_marker, rank_lowest
-from kube_actors.testing.markers import marker_arguments, reject
+from kube_actors.testing.coexistence import is_own_marker, rank_lowest
+from kube_actors.testing.markers import marker_arguments, reject, warn
 from kube_actors.testing.options import (
     SCOPES,
     SEARCH,
@@ -26,6 +26,7 @@ from kube_actors.testing.options import (
     without_option_values,
 )
 from kube_actors.testing.state import PluginState
+from kube_actors.testing.virtual_time import KEYWORDS, call, is_virtual, parametrize
 
 if TYPE_CHECKING:
     from kube_actors.cluster import Cluster
@@ -146,16 +147,15 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat a ``virtual_time`` test for its seeds and backends."""
-    if (marker := own_marker(metafunc.definition, "virtual_time")) is not None:
-        from kube_actors.testing.virtual_time import parametrize
-
+    marker = metafunc.definition.get_closest_marker("virtual_time")
+    if marker and is_own_marker(metafunc.definition, marker, KEYWORDS):
         parametrize(metafunc, marker)
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, Any, None]:
     """Keep a ``virtual_time`` test's own function: pytest-trio's wrapper does not lead to it."""
-    if not isinstance(item, pytest.Function) or own_marker(item, "virtual_time") is None:
+    if not isinstance(item, pytest.Function) or not is_virtual(item):
         yield
         return
     item.stash[_UNWRAPPED] = item.obj
@@ -169,7 +169,6 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None
     if (test := pyfuncitem.stash.get(_UNWRAPPED, None)) is None:
         yield
         return
-    from kube_actors.testing.virtual_time import call
 
     def report(text: str) -> None:
         PluginState.of(pyfuncitem.config).async_report = text
@@ -258,6 +257,12 @@ def session_cluster(_kube_actors_session: "BlockingCluster") -> "BlockingCluster
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Reject a marker whose arguments the test's fixtures would ignore."""
     fixtures = set(getattr(item, "fixturenames", ()))
+    marker = item.get_closest_marker("virtual_time")
+    is_unittest = hasattr(getattr(item, "cls", None), "addCleanup")
+    if marker and is_unittest and is_own_marker(item, marker, KEYWORDS):
+        warn(item, "virtual_time is ignored on a unittest method: call kube_actors.run in it")
+    if {"_kube_actors_clusters", "async_cluster", "kubeconfig"} <= fixtures:
+        warn(item, "kubeconfig leads to the fixture cluster: use async_cluster.write_kubeconfig()")
     marker = item.get_closest_marker("cluster")
     if marker is None or not (marker.args or marker.kwargs):
         return
@@ -335,7 +340,7 @@ async def _kube_actors_async(request: pytest.FixtureRequest) -> "AsyncIterator[C
 @pytest.fixture
 def async_cluster(request: pytest.FixtureRequest) -> Any:
     """A new ``Cluster`` on the test's event loop, with anyio, pytest-asyncio or pytest-trio."""
-    if own_marker(request.node, "virtual_time") is not None:
+    if is_virtual(request.node):
         pytest.fail(
             "fixtures run in real time: in a virtual_time test, write "
             "`async with Cluster() as cluster:`",

@@ -9,13 +9,36 @@ import inspect
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from functools import cache, partial, update_wrapper
-from typing import Any, Concatenate, NoReturn, ParamSpec, TypeVar
+from typing import Any, Concatenate, NoReturn, ParamSpec, TypeVar, cast
 
+import anyio
 from anyio.from_thread import BlockingPortal
 
 P = ParamSpec("P")
 T = TypeVar("T")
 _END = object()
+
+
+def call_through(portal: BlockingPortal, function: Callable[[], Awaitable[T]]) -> T:
+    """Call an async function in a portal's loop, which outlives whatever that raises."""
+    raised: list[BaseException] = []
+    result = portal.call(sparing_loop, function, raised)
+    for error in raised:
+        raise error
+    return cast("T", result)
+
+
+async def sparing_loop(
+    function: Callable[[], Awaitable[T]], raised: list[BaseException]
+) -> T | None:
+    """Put an error that would end a portal, such as that of ``pytest.fail``, into ``raised``."""
+    try:
+        return await function()
+    except (Exception, GeneratorExit, anyio.get_cancelled_exc_class()):
+        raise
+    except BaseException as error:
+        raised.append(error)
+        return None
 
 
 class Blocking:
@@ -51,7 +74,7 @@ class Blocking:
             is_block = isinstance(result, AbstractAsyncContextManager)
             return await result if inspect.isawaitable(result) and not is_block else result
 
-        result = self._portal().call(call)
+        result = call_through(self._portal(), call)
         if isinstance(result, AbstractAsyncContextManager):
             return _Entered(self._entered(result), getattr(method, "__name__", ""))
         return self._wrapped(result)

@@ -7,6 +7,7 @@ from typing import Any, Final
 import pytest
 
 PARAMETER: Final = "_virtual_run"
+KEYWORDS: Final = frozenset({"seed", "seeds", "backend", "check"})
 _BACKENDS: Final = ("asyncio", "trio")
 _USAGE: Final = (
     "virtual_time takes seed=N or seeds=COUNT or a list, backend=NAME or a list, and check=True"
@@ -18,11 +19,7 @@ def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
     lists.
     """
     options = dict(marker.kwargs)
-    if (
-        marker.args
-        or set(options) - {"seed", "seeds", "backend", "check"}
-        or {"seed", "seeds"} <= {*options}
-    ):
+    if marker.args or set(options) - KEYWORDS or {"seed", "seeds"} <= {*options}:
         pytest.fail(f"{metafunc.definition.nodeid}: {_USAGE}", pytrace=False)
     seeds = options.get("seeds", [options.get("seed", 0)])
     seeds = _listed(range(seeds) if type(seeds) is int else seeds)
@@ -36,6 +33,11 @@ def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
     names = [f"{backend}-seed{seed}".removeprefix("-") for backend, seed in runs]
     metafunc.fixturenames.append(PARAMETER)
     metafunc.parametrize(PARAMETER, runs, ids=names)
+
+
+def is_virtual(item: pytest.Item) -> bool:
+    """Check whether ``parametrize`` has made this test."""
+    return PARAMETER in getattr(getattr(item, "callspec", None), "params", ())
 
 
 def _listed(value: Any) -> list[Any]:

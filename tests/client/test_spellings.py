@@ -10,6 +10,8 @@ from kube_actors.campaign import check_failure, read_checks
 from kube_actors.client import split_target
 from kube_actors.invariants import InvariantViolation
 from kube_actors.operators.plan.steps import parse_entry
+from kube_actors.plugins import crd_of
+from tests.core_api import CONFIG_MAP, Widget
 
 pytestmark = pytest.mark.anyio
 
@@ -99,11 +101,39 @@ async def test_a_condition_that_only_promises_a_result_never_passes(cluster):
     def yields(obj):
         yield False
 
-    for condition in (never, yields, lambda obj: never(obj=obj), lambda obj: (0 for _ in obj)):
+    for condition in (never, yields, lambda obj: never(obj=obj), lambda obj: filter(None, ())):
         for check in checks(cluster):
             with pytest.raises(TypeError, match="condition"):
                 await check("pod/shop/web-1", condition, timeout_s=1)
     assert "cannot be async" in check_failure(read_checks(lambda objects: never(obj=objects)), {})
+
+
+async def test_objects_of_one_name_in_two_namespaces_are_both_checked(cluster):
+    for namespace, value in (("default", "bad"), ("shop", "good")):
+        metadata = {"name": "db", "namespace": namespace}
+        await cluster.client.apply(CONFIG_MAP | {"metadata": metadata, "data": {"k": value}})
+    for check in checks(cluster):
+        for wanted in ("good", "bad"):
+            with pytest.raises((TimeoutError, InvariantViolation)):
+                await check("cm/*/db", f"object.data.k == '{wanted}'", timeout_s=1)
+        await check("cm/*/db", "has(object.data.k)", timeout_s=0)
+
+
+async def test_a_check_refuses_a_kind_that_it_cannot_see_in_the_store(cluster):
+    for kind in ("events.events.k8s.io", "pods.metrics.k8s.io", "componentstatuses"):
+        with pytest.raises(ValueError, match="use wait_for"):
+            await cluster.eventually(kind, "delete")
+    await cluster.client.apply(crd_of(Widget))
+    await cluster.eventually("widgets", "delete")
+
+
+async def test_always_outlasts_a_new_generation_but_not_a_false_condition(cluster):
+    async with cluster.always("pod/shop/web-1", "Ready"):
+        await cluster.client.patch("pods", "web-1", {"spec": {"activeDeadlineSeconds": 99}}, "shop")
+        await anyio.sleep(5)
+    with pytest.raises(InvariantViolation, match="Ready=False"):
+        async with cluster.always("pod/shop/web-1", "Ready"):
+            await cluster.faults.unready("pod/shop/web-1", for_s=5).wait()
 
 
 @pytest.mark.parametrize(

@@ -61,3 +61,15 @@ def test_a_blocking_watch_is_as_easy():
             iter(cluster.watch("namespaces"))
         with pytest.warns(RuntimeWarning, match=r"always\(\) does nothing until it is entered"):
             cluster.always("namespaces", "Active")
+
+
+def test_an_outcome_of_pytest_in_a_condition_leaves_a_blocking_cluster_running():
+    def gives_up(obj):
+        pytest.fail("no")
+
+    with BlockingCluster(1, 0, listen=None) as cluster:
+        with pytest.raises(pytest.fail.Exception):
+            cluster.wait_for("namespace/default", gives_up)
+        with pytest.raises(pytest.fail.Exception), cluster.always("namespaces", gives_up):
+            pass
+        assert cluster.items("namespaces")

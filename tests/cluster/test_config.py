@@ -20,7 +20,7 @@ def test_an_unfit_number_of_masters_is_refused_with_the_reason(masters: int, rea
 
 
 def test_an_unknown_runtime_and_a_negative_count_are_refused() -> None:
-    with pytest.raises(InvalidConfig, match="'process', 'simulated'"):
+    with pytest.raises(InvalidConfig, match="process, simulated"):
         Cluster(runtime="docker")
     with pytest.raises(InvalidConfig, match="0 or more"):
         Cluster(nodes=-1)

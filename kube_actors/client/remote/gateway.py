@@ -73,6 +73,7 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             failover = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
+            failover.has_fixed_user = True
             namespace = access.config.namespace
             client = Client(actor, (_ADDRESS,), transport=failover, namespace=namespace)
             yield client.logging_warnings()

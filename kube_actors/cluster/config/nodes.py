@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping, Sequence
 from importlib.util import find_spec
-from typing import Any, Literal, get_args
+from typing import Any, Literal, cast, get_args
 
 import attrs
 
@@ -65,6 +65,10 @@ def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
             raise InvalidConfig(f"labels: {key}={text!r} is not a valid label: {problems[0]}")
 
 
+def _text(amount: str | float) -> str:
+    return str(amount) if type(amount) in (int, float) else cast("str", amount)
+
+
 def _cpu(spec: "NodeSpec") -> str:
     return "4" if spec.runtime == "simulated" else str(os.cpu_count() or 1)
 
@@ -104,8 +108,12 @@ class NodeSpec:
     runtime: RuntimeName = "process"
     name: str = attrs.field(default="", validator=[is_a("a string", str), _node_name])
     labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
-    cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
-    memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
+    cpu: str = attrs.field(
+        default=attrs.Factory(_cpu, takes_self=True), converter=_text, validator=_quantity
+    )
+    memory: str = attrs.field(
+        default=attrs.Factory(_memory, takes_self=True), converter=_text, validator=_quantity
+    )
     pods: int = attrs.field(default=110, validator=[is_a("a number of pods", int), _not_negative])
     script: Script | None = None
     isolation: Isolation = "auto"

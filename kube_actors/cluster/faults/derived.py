@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol
 
 import kube_actors.faults as kinds
 from kube_actors._base.near_miss import did_you_mean
-from kube_actors.serialization import checked
+from kube_actors.serialization import Duration, checked
 
 Targets = str | Sequence[str]
 P = ParamSpec("P")
@@ -19,7 +19,9 @@ class _Bound(Protocol[P, H_co]):
     @overload
     def __call__(self, target: Targets, /, *values: P.args, **fields: P.kwargs) -> H_co: ...
     @overload
-    def __call__(self, target: Targets, *values: Any, for_s: float | None, **rest: Any) -> H_co: ...
+    def __call__(
+        self, target: Targets, *values: Any, for_s: Duration | None, **rest: Any
+    ) -> H_co: ...
     @overload
     def __call__(self, *, target: Targets, **fields: Any) -> H_co: ...
 
@@ -38,7 +40,7 @@ class _Method(Generic[P]):
 @cache
 def _function(kind: Any) -> Any:
     def method(
-        self: Any, target: Targets, *values: Any, for_s: float | None = None, **fields: Any
+        self: Any, target: Targets, *values: Any, for_s: Duration | None = None, **fields: Any
     ) -> Any:
         return self.inject(kind(target, *values, **fields), for_s)
 

@@ -8,7 +8,7 @@ import anyio
 
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.faults import Fault, FaultHit
-from kube_actors.serialization import checked
+from kube_actors.serialization import checked, warn_ignored
 
 _OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 _UNITS: Final = {
@@ -134,6 +134,12 @@ class FaultHandle(_HealedOnExit):
     @checked
     def release(self, *targets: str) -> None:
         """Heal this fault on the given targets only. The fault ends once no target is left."""
+        for name in (name for name in targets if name not in self.targets):
+            warn_ignored(repr(name), f"the targets of this fault are {', '.join(self.targets)}")
+        self.discard(*targets)
+
+    def discard(self, *targets: str) -> None:
+        """Like ``release``, for names that need not be among the fault's targets."""
         self.remaining = tuple(name for name in self.remaining if name not in targets)
         if not self.remaining:
             self.heal()

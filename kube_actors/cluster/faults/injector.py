@@ -56,7 +56,7 @@ from kube_actors.faults import (
     select,
 )
 from kube_actors.raft import MAJORITY
-from kube_actors.serialization import checked
+from kube_actors.serialization import Duration, checked, seconds_of
 
 _log = logging.getLogger(__name__)
 _RECENT_S: Final = 60.0
@@ -178,7 +178,7 @@ class Injector:
         return (*map(str, self.active), *recent)
 
     @checked
-    def inject(self, fault: Fault | FaultRule, for_s: float | None = None) -> FaultHandle:
+    def inject(self, fault: Fault | FaultRule, for_s: Duration | None = None) -> FaultHandle:
         """Inject a fault. If this raises, nothing has changed.
 
         Args:
@@ -193,7 +193,7 @@ class Injector:
         fault = ApiRule(fault) if isinstance(fault, FaultRule) else fault
         self._check_running()
         require_system(fault, "cluster")
-        check_duration(fault, for_s)
+        check_duration(fault, for_s := seconds_of(for_s))
         if isinstance(fault, ApiRule):
             handle = self._rules[self._api.add(fault.rule)[0]]
             handle.fault = fault

@@ -5,6 +5,7 @@ import re
 from collections.abc import Sequence
 
 import kube_actors.faults as kinds
+from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import MemoryNetwork, Supervisor, log_event
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.cluster.faults.derived import DerivedMethods, Targets
@@ -21,7 +22,7 @@ from kube_actors.faults import (
     UnknownTarget,
     select,
 )
-from kube_actors.serialization import checked, in_unit
+from kube_actors.serialization import Duration, checked, in_unit, seconds_of, warn_caller
 
 _log = logging.getLogger(__name__)
 
@@ -60,13 +61,13 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         return self._begin(fault, (running,))
 
     @checked
-    def pause(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+    def pause(self, target: Targets, *, for_s: Duration | None = None) -> FaultHandle:
         """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too.
 
         Unlike ``inject``, this accepts a node with a CRI runtime, and warns that its pods run on.
         """
         fault = kinds.Pause(target)
-        kinds.check_duration(fault, for_s)
+        kinds.check_duration(fault, for_s := seconds_of(for_s))
         selectors = (found for text in fault.targets for found in kinds.parse_selectors(text))
         if any(selector.pattern.startswith("pod/") for selector in selectors):
             return self.inject(fault, for_s)
@@ -77,10 +78,10 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         return self._expire(self._begin(fault, groups, (), for_s), for_s)
 
     @checked
-    def shutdown(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+    def shutdown(self, target: Targets, *, for_s: Duration | None = None) -> FaultHandle:
         """Have a node end its pods and power off. Raises ValueError unless it is a node and up."""
         fault = kinds.Shutdown(target)
-        kinds.check_duration(fault, for_s)
+        kinds.check_duration(fault, for_s := seconds_of(for_s))
         names = self._select(kinds.Kill(target), fault.targets)
         for name in names:
             if not self._can_shut_down(name):
@@ -115,7 +116,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
                     names += select(selector.text, held, self._random)
         for handle in handles:
             released = self._split_machines(handle, names) if kinds.Pause in classes else names
-            handle.release(*released)
+            handle.discard(*released)
         self._derive("process")
 
     def _split_machines(self, pause: FaultHandle, names: list[str]) -> list[str]:
@@ -130,7 +131,7 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
 
     @checked
     def partition(
-        self, *groups: Targets, one_way: bool = False, for_s: float | None = None
+        self, *groups: Targets, one_way: bool = False, for_s: Duration | None = None
     ) -> FaultHandle:
         """Cut the links between the groups, or between a single group and everything else."""
         return self.inject(kinds.Partition(groups, one_way=one_way), for_s)
@@ -149,17 +150,18 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
     def delay(
         self,
         target: Targets,
-        seconds: float,
-        jitter_s: float = 0.0,
+        seconds: Duration,
+        jitter_s: Duration = 0.0,
         *,
         peers: Targets = (),
         direction: Direction = "both",
-        for_s: float | None = None,
+        for_s: Duration | None = None,
     ) -> FaultHandle:
         """Delay messages between the target and its peers, which are all others by default.
 
         A call with only ``target`` and ``seconds`` replaces an earlier such call on that target.
         """
+        seconds, jitter_s = seconds_of(seconds), seconds_of(jitter_s)
         fault = kinds.Delay(target, seconds, jitter_s, peers=peers, direction=direction)
         if for_s is None and fault == kinds.Delay(target, seconds):
             return self._set(fault, seconds)
@@ -239,6 +241,9 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
     def is_up(self, machine: str) -> bool:
         """Test whether ``master/NUMBER`` or ``node/NAME`` exists and runs."""
         found = self.machines.get(machine)
+        if found is None and not re.fullmatch(r"master/[0-9]+|node/[^*?,\[]+", machine):
+            hint = did_you_mean(machine, self.machines)
+            warn_caller(f"machine takes master/NUMBER or node/NAME, not {machine!r}{hint}")
         return found is not None and found.supervisor is not None
 
     @property
@@ -278,8 +283,8 @@ class Faults(Injector, DerivedMethods[FaultHandle]):
         """
         for handle in self.active:
             if isinstance(handle.fault, ERASING):
-                handle.release(f"master/{master}", f"store/{master}")
+                handle.discard(f"master/{master}", f"store/{master}")
             elif isinstance(handle.fault, kinds.Kill):
-                handle.release(f"store/{master}")
+                handle.discard(f"store/{master}")
         self._derive("disk")
         self._derive("process")

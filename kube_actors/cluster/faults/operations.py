@@ -58,7 +58,7 @@ class Operations:
         except StatusError as error:
             if error.code not in _GONE:
                 handle.error = f"{name} was not deleted: {error}"
-        handle.release(name)
+        handle.discard(name)
 
     async def _restart(self, handle: FaultHandle, name: str) -> None:
         kind, namespace, workload = name.split("/")
@@ -72,7 +72,7 @@ class Operations:
             handle.affected += done
         except StatusError as error:
             handle.error = f"{name} was not restarted: {error}"
-        handle.release(name)
+        handle.discard(name)
 
     async def _drain(self, handle: FaultHandle) -> None:
         await self._update_cordons(handle)

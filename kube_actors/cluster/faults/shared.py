@@ -153,7 +153,7 @@ class SharedFaults(Faults):
                 self.adopt(other.faults)
         for name, other in masters.items():
             for handle in filter(None, map(self._handles.get, other.torn)):
-                handle.release(name, name.replace("master", "store"))
+                handle.discard(name, name.replace("master", "store"))
 
     def copy(self) -> FaultSet:
         """Return the set of active faults as a message for other processes."""

@@ -1,6 +1,7 @@
 """The decorators that check each call's arguments."""
 
 import inspect
+import math
 import os
 import reprlib
 import sys
@@ -9,7 +10,9 @@ from collections import ChainMap, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
-from functools import cached_property, partial, wraps
+from enum import Enum
+from functools import cached_property, partial, reduce, wraps
+from operator import or_
 from types import NoneType
 from typing import Any, Final, ForwardRef, NamedTuple, TypeVar, cast, get_args
 
@@ -119,7 +122,10 @@ def _report(problems: list[_Problem], error: Callable[[str], Exception]) -> None
 
 class _Parameter:
     def __init__(self, parameter: inspect.Parameter, annotation: Any) -> None:
-        self.name, self.default, self.annotation = parameter.name, parameter.default, annotation
+        self.name, self.default = parameter.name, parameter.default
+        if timedelta in (kinds := alternatives(annotation)):  # Both become numbers.
+            annotation = reduce(or_, (each for each in kinds if each not in (str, timedelta)))
+        self.annotation = annotation
         self.is_self = self.name == "self"
         self._kinds = kinds = alternatives(annotation)
         is_number = int in kinds or float in kinds
@@ -165,7 +171,9 @@ class _Parameter:
             with suppress(ValueError):
                 value = seconds_of(value)
         if self._is_seconds and float not in self._kinds and isinstance(value, float):
-            return int(value) if value.is_integer() else value
+            return math.ceil(value) if math.isfinite(value) else value
+        if isinstance(value, Enum) and isinstance(value, str) and str in self._kinds:
+            return value.value  # In a format string it would be its class and name.
         if str in self._kinds and not fit(value, self.annotation):
             if isinstance(value, os.PathLike):
                 return os.fspath(value)

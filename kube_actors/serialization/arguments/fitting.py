@@ -64,7 +64,9 @@ def fit(value: object, annotation: Any) -> Fit:
 def _fit(value: Any, annotation: Any) -> Fit:
     origin, parameters = get_origin(annotation) or annotation, get_args(annotation)
     if origin is Literal:
-        return _if(value in parameters)
+        return (
+            Fit.YES if value in parameters else Fit.DOUBTFUL if isinstance(value, str) else Fit.NO
+        )
     if origin in (Any, object, Unresolved) or not isinstance(origin, type):
         return Fit.YES
     if origin is bool:
