@@ -10,6 +10,7 @@ from kube_actors._base.compat_hooks import current_word
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.campaign import read_checks, suggestion
 from kube_actors.client import Client
+from kube_actors.cluster import NodeSpec
 from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
@@ -61,7 +62,7 @@ class OperatorTest:
         ignore: Fields whose final value may differ between runs, such as
             ``widgets.status.attempts``; ``*`` is a wildcard. ``volume-files/PATH`` ignores files.
         masters: The number of control-plane nodes.
-        nodes: The number of worker nodes.
+        nodes: The number of worker nodes, or one ``NodeSpec`` for each.
         account: The operator's service account in ``setup``, as NAMESPACE/NAME. By default it is
             that of ``deployment``, or else one with cluster-admin rights.
         quiet_s: The seconds without a write after which the cluster counts as quiescent.
@@ -96,7 +97,7 @@ class OperatorTest:
         without: str | Iterable[str] = (),
         ignore: str | Iterable[str] = (),
         masters: int = 1,
-        nodes: int = 1,
+        nodes: int | Sequence[NodeSpec] = 1,
         account: str = "",
         quiet_s: float | None = None,
         settle_s: float | None = None,

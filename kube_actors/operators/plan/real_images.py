@@ -18,7 +18,7 @@ _NO_SCHEDULER: Final = "kube-actors-operator"
 
 
 def check_runtime(
-    operator: Operator, deployment: Deployment | None, nodes: int, runtime: str
+    operator: Operator, deployment: Deployment | None, nodes: object, runtime: str
 ) -> None:
     """Raise ValueError if such a test cannot run real images, or this machine cannot."""
     if runtime not in images.IMAGE_RUNTIMES:
@@ -27,7 +27,7 @@ def check_runtime(
         raise ValueError("real pods do not follow a faster clock: leave out --pace")
     if deployment and deployment.host_network:
         raise ValueError("the operator must be on the pods' network: leave out --host-network")
-    if nodes < 1:
+    if not nodes:
         raise ValueError("real pods need at least one node")
     for feature in (NAMESPACES, OCI_RUNTIME, NFTABLES):
         if obstacle := feature.obstacle():
