@@ -25,7 +25,7 @@ def run(command: str) -> tuple[int, str]:
         ("explore two-phase-commit --nodes 3", 0, "complete: 288 states"),
         ("explore two-phase-commit --max-states 9", 3, "incomplete, because the limit of 9 states"),
         ("explore two-phase-commit --max-seconds 0", 3, "sometimes all_commit: not reached so far"),
-        ("explore raft --timeouts 0", 0, "sometimes request_completes: never reached"),
+        ("explore raft --timeouts 0", 3, "sometimes request_completes: never reached"),
         ("explore two-phase-commit --crashes 1", 2, "takes no bounds"),
         ("explore abd --nodes 1 --max-states 40 --walks 2 --deepen", 0, "completed bounds: "),
         ("explore abd --nodes 1 --max-states 40 --walks 0", 0, "complete only within timeouts"),

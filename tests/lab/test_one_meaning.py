@@ -5,6 +5,7 @@ import sys
 import pytest
 
 from kube_actors.faults import Entry, Partition, ResidualCut, RunSetup, Schedule
+from kube_actors.invariants import Violation
 from kube_actors.lab import (
     Bounds,
     LabError,
@@ -16,6 +17,9 @@ from kube_actors.lab import (
     load_protocol,
     run_seeds,
 )
+from kube_actors.lab.randomized import promises
+from kube_actors.lab.randomized.nemesis import Trial
+from kube_actors.lab.randomized.simulator import Outcome
 
 
 class Server(Node):
@@ -211,3 +215,13 @@ def test_a_protocol_file_imports_its_neighbours(tmp_path, monkeypatch):
         "class Mine(Node):\n    defaults = {'quorum': QUORUM}"
     )
     assert load_protocol(f"{tmp_path}/mine.py:Mine").options == {"quorum": 2}
+
+
+@pytest.mark.parametrize(("invariant", "excuse"), [("progress", "residual-cut"), ("agreement", "")])
+def test_a_control_run_that_violates_safety_excuses_nothing(invariant, excuse, monkeypatch):
+    def ending(name):
+        return Outcome(Violation(name, "", 10), (), {}, 0, 0)
+
+    monkeypatch.setattr(promises, "simulate", lambda *_: ending(invariant))
+    stalled = Trial(Schedule([Entry(1, ResidualCut("node/1"))]), ending("progress"))
+    assert promises.unpromised(load_protocol(Server), Setup(), stalled, 0.1) == excuse

@@ -190,7 +190,7 @@ class Misuser(Node):
             "random": lambda: out.set_timer("t", random.random()),
             "shares": lambda: out.send(2, vars(self).setdefault("shared", shared)),
             "target": lambda: out.send(9, None),
-            "timer": lambda: out.set_timer("t", -1),
+            "timer": lambda: out.set_timer("t", "soon"),
             "reply": lambda: out.reply(request),  # type: ignore[arg-type]
             "returns": lambda: shared,
             "raises": lambda: shared[1],
@@ -207,7 +207,7 @@ class Misuser(Node):
         ("random", "is not deterministic"),
         ("shares", "was changed afterwards"),
         ("target", "sent to 9"),
-        ("timer", "set the timer 't' to -1"),
+        ("timer", "set the timer 't' to 'soon'"),
         ("reply", "is not a request's id"),
         ("returns", "returned list"),
     ],

@@ -116,8 +116,10 @@ class _Sizes:
         served, problem = self._run(load)
         problem = problem or ("" if served else "no reply")
         if count == 5 and not problem:
-            served, problem = self._run(load, Kill("node/3,node/4,node/5"))
-            if any(request.function == "write" for request in served):
+            served, seen = self._run(load, Kill("node/3,node/4,node/5"))
+            if seen:
+                self.left_out.append(f"a run with three of five nodes down saw {seen}")
+            elif any(request.function == "write" for request in served):
                 problem = "two nodes complete a write"
         if problem:
             sizes = "4 or 5" if count == 5 else str(count)
