@@ -20,7 +20,14 @@ from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
-from kube_actors.cluster import check_kubeconfig, has_one_cluster, in_kubeconfig, write_kubeconfig
+from kube_actors.cli.store_verdict import judging_store, wait_for_store
+from kube_actors.cluster import (
+    Cluster,
+    check_kubeconfig,
+    has_one_cluster,
+    in_kubeconfig,
+    write_kubeconfig,
+)
 from kube_actors.cluster.kind_replacement import (
     client_environment,
     describe_cluster,
@@ -46,7 +53,7 @@ from kube_actors.network import ClusterNetwork
 def run_command(
     *, command: Sequence[str], backend: str, skip_idle: bool, **options: Any
 ) -> NoReturn:
-    """Run the command in a new cluster, and exit with its exit code."""
+    """Run the command in a new cluster, and exit with its exit code; 1 if the store is broken."""
     if shutil.which(command[0]) is None:
         exists = bool(os.path.dirname(command[0])) and os.path.exists(command[0])
         problem = "is not executable" if exists else "was not found: check its name and $PATH"
@@ -89,7 +96,8 @@ class _Run:
         with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
-                await self._run_in_cluster(kubeconfig)
+                with judging_store(cluster := self._options.cluster()):
+                    await self._run_in_cluster(cluster, kubeconfig)
                 tasks.cancel_scope.cancel()
 
     async def _handle_signals(self, signals: AsyncIterator[int], start: anyio.CancelScope) -> None:
@@ -101,8 +109,8 @@ class _Run:
                 with suppress(OSError):  # The command has just exited.
                     self._forward(number)
 
-    async def _run_in_cluster(self, kubeconfig: Path) -> None:
-        options, cluster = self._options, self._options.cluster()
+    async def _run_in_cluster(self, cluster: Cluster, kubeconfig: Path) -> None:
+        options = self._options
         if not options.is_given("isolation"):
             remedy = "pass --isolation none to accept that, or --runtime simulated"
             require_isolation(cluster.config, remedy)
@@ -125,6 +133,9 @@ class _Run:
             await self._execute(
                 environment, cluster.wiring.fabric if options["pod_access"] else None
             )
+            forward, self._forward = self._forward, None  # A signal ends the wait.
+            await wait_for_store(cluster)
+            self._forward = forward
 
     async def _execute(self, environment: dict[str, str], network: ClusterNetwork | None) -> None:
         await anyio.lowlevel.checkpoint()

@@ -12,6 +12,7 @@ from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal, wait_for_signal
+from kube_actors.cli.store_verdict import judging_store
 from kube_actors.cluster import (
     Cluster,
     check_kubeconfig,
@@ -31,15 +32,16 @@ async def _up(options: ClusterOptions) -> None:
     cluster = options.cluster()
     if options["kubeconfig"]:
         check_kubeconfig(kubeconfig)
-    async with until_signal() as tasks:
-        tasks.start_soon(exit_when_out_of_memory)
-        async with cluster, AsyncExitStack() as stack:
-            path = cluster.write_kubeconfig(kubeconfig)
-            lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
-            _print_banner(cluster, path, lines, options["store"])
-            await options.apply_manifests(cluster, echo)
-            await wait_for_signal()
-    echo("stopped")
+    with judging_store(cluster):
+        async with until_signal() as tasks:
+            tasks.start_soon(exit_when_out_of_memory)
+            async with cluster, AsyncExitStack() as stack:
+                path = cluster.write_kubeconfig(kubeconfig)
+                lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
+                _print_banner(cluster, path, lines, options["store"])
+                await options.apply_manifests(cluster, echo)
+                await wait_for_signal()
+        echo("stopped")
 
 
 def _export_command(kubeconfig: str) -> str:

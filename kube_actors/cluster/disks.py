@@ -44,7 +44,7 @@ class StoreDisks:
             return disk
         if number not in self._disks:
             self._disks[number] = (
-                MemoryDisk() if self._data_dir is None else store.FileDisk(self._directory(number))
+                MemoryDisk() if self._data_dir is None else store.FileDisk(self.directory(number))
             )
         return self._disks[number]
 
@@ -63,7 +63,7 @@ class StoreDisks:
                 number = identity.replacing or identity.member or master
                 disk.keep(identity.marked_for_rebuild(number))
             else:
-                number = await _prepared(self._directory(master))
+                number = await _prepared(self.directory(master))
                 # What failed once is not trusted again; this is another log.
                 self._disks.pop(master, None)
             faults.disk_replaced(master)
@@ -73,7 +73,8 @@ class StoreDisks:
             faults.revive(name)
         return number
 
-    def _directory(self, number: int) -> Path:
+    def directory(self, number: int) -> Path:
+        """Return a member's directory. The store must be in a data directory."""
         assert self._data_dir is not None
         return self._data_dir / "store" / str(number)
 

@@ -58,6 +58,8 @@ class Memory:
     def __init__(self) -> None:
         self.has_run = False
         self.shutdown = ShutdownRecord()
+        self.monitor: StoreMonitor | None = None
+        """The monitor of the last run, if the store is on a protocol and in our own memory."""
 
     @cached_property
     def properties(self) -> "Properties":
@@ -124,7 +126,14 @@ class RunningCluster:
         from kube_actors.cluster.custom_consensus import StoreMonitor
 
         self.faults.disks.replaces_members = False
-        return StoreMonitor(self.elapsed_s, self.faults.suspects)
+        plan, memory = self.plan, self.memory
+        # The disks of a factory may be new ones in each run.
+        in_files = plan.keeps_store and self.config.data_dir is not None
+        members = range(1, self.config.masters + 1) if in_files else ()
+        directories = {member: plan.disks.directory(member) for member in members}
+        monitor = StoreMonitor(self.elapsed_s, self.faults.suspects, directories, memory.monitor)
+        memory.monitor = monitor if plan.keeps_store and not in_files else None
+        return monitor
 
     def elapsed_s(self) -> float:
         """Return the time since the start."""

@@ -2,11 +2,13 @@
 
 import logging
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Final
 
 from kube_actors.apiserver.objects import decode_value, split_key
 from kube_actors.cluster.custom_consensus.history import Change, Revision
+from kube_actors.cluster.custom_consensus.journal import Journal
 from kube_actors.consensus import Status, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.serialization import printable
@@ -24,6 +26,7 @@ STORE_INVARIANTS: Final = {
 }
 _KEPT_MAX: Final = 1000
 _LOGGED_MAX: Final = 3
+_NAMED_MAX: Final = 3
 _ROUTINE: Final = ("leases/", "events/")
 _RENEW_DEADLINE: Final = 2 / 3
 """The share of a Lease's duration for which its holder goes on without a renewal."""
@@ -35,6 +38,8 @@ class StoreMonitor:
     Args:
         now_s: Returns the seconds since the cluster started.
         faults: Returns the descriptions of the faults that may explain a violation.
+        directories: Each member's directory, where its history is kept from run to run.
+        earlier: Without directories, the monitor of the last run on the same disks.
 
     Attributes:
         violations: The first violation of each invariant by each object, up to 1,000 an invariant.
@@ -44,7 +49,13 @@ class StoreMonitor:
         current: The running members that have caught up since they started.
     """
 
-    def __init__(self, now_s: Callable[[], float], faults: Callable[[], tuple[str, ...]]) -> None:
+    def __init__(
+        self,
+        now_s: Callable[[], float],
+        faults: Callable[[], tuple[str, ...]],
+        directories: Mapping[int, Path] | None = None,
+        earlier: "StoreMonitor | None" = None,
+    ) -> None:
         self.violations: list[Violation] = []
         self.listeners: list[Callable[[Violation], None]] = []
         self.statuses: dict[int, Status] = {}
@@ -52,7 +63,9 @@ class StoreMonitor:
         self.current: set[int] = set()
         self.revision = 0
         self._now_s, self._faults = now_s, faults
-        self._root: Revision | None = None
+        self._directories = directories or {}
+        self._root: Revision | None = earlier._root if earlier else None
+        self._journals: dict[int, Journal] = earlier._journals if earlier else {}
         self._heads: dict[int, Revision] = {}
         self._reported: set[tuple[str, str]] = set()
         self._counts: Counter[str] = Counter()
@@ -67,7 +80,16 @@ class StoreMonitor:
 
     def started(self, member: int, revision: int) -> None:
         """Put a starting member at the beginning of the history."""
-        self._root = self._heads[member] = self._root or Revision(revision)
+        if self._root is None or (not self._heads and self._root.number != revision):
+            self._root = Revision(revision)
+            self._journals = {
+                number: Journal.read(number, self._root, directory)
+                for number, directory in self._directories.items()
+            }
+        if not self._heads:
+            self.revision = max((each.tip.number for each in self._journals.values()), default=0)
+        self._heads[member] = self._root
+        self._journals.setdefault(member, Journal(member, self._root))
 
     def changed(self, member: int, status: Status | None) -> None:
         """Record a node's status."""
@@ -85,9 +107,24 @@ class StoreMonitor:
     def read(self, member: int, revision: int, expected: int) -> None:
         """Report a linearizable read that misses an earlier write."""
         self.current.add(member)
-        if revision < expected:
+        if revision < expected and ("revision-monotonic", f"store/{member}") not in self._reported:
             text = f"the revision went back: a consistent read saw {revision} after {expected}"
+            if missed := self._changed_between(revision, expected):
+                more = len(missed) - _NAMED_MAX
+                text += f", without {', '.join(missed[:_NAMED_MAX])}"
+                text += f" and {more} more" if more > 0 else ""
             self._report("revision-monotonic", f"store/{member}", text)
+
+    def _changed_between(self, after: int, until: int) -> list[str]:
+        """Return the objects that the longest history changes in a span, the latest first."""
+        tips = (journal.tip for journal in self._journals.values())
+        revision = max(tips, key=lambda tip: tip.number)
+        names: list[str] = []
+        while revision.parent and revision.number > after:
+            if revision.number <= until:
+                names += (change.object for change in revision.changes)
+            revision = revision.parent
+        return [name for name in dict.fromkeys(names) if not name.startswith(_ROUTINE)]
 
     def applied(self, member: int, keyspace: Keyspace) -> None:
         """Move a member along the history, and check each revision that it is the first to have."""
@@ -97,6 +134,7 @@ class StoreMonitor:
             changes = tuple(map(Change.of, kvs))
             seen = parent.child(changes)
             self._heads[member] = revision = seen or Revision(number, member, changes, parent)
+            self._journals[member].record(revision)
             if seen is None:
                 self._check_branch(revision)
                 for kv in kvs:
