@@ -13,6 +13,7 @@ from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_w
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
+from kube_actors.cli.parameters import parse_assignments
 from kube_actors.cluster import (
     InvalidConfig,
     Timings,
@@ -26,6 +27,7 @@ from kube_actors.cluster.processes import (
     parse_endpoint,
     parse_join,
 )
+from kube_actors.raft import RaftOptions
 
 _LAST_REPLY_S = 1.0
 """How long a removed master stays, because the request for its removal may have come through it."""
@@ -40,6 +42,9 @@ def run_master_process(*, backend: str, **given: Any) -> None:
         raise click.UsageError(
             "--etcd-listen: the port is advertised to clients, so it cannot be 0"
         )
+    assigned = parse_assignments("--raft", given["raft"])
+    with as_usage_error(ValueError, prefix="raft: "):
+        raft = RaftOptions.from_mapping(assigned) if assigned else None
     with as_usage_error(InvalidConfig):
         options = MasterOptions(
             name=given["name"],
@@ -56,6 +61,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             admission_plugins=given["enable_admission_plugins"],
             scheduler=scheduler_of(given),
             timings=Timings.quick() if given["quick"] else Timings(),
+            raft=raft,
         )
         master = MasterProcess(options)
     kubeconfig: Path = given["kubeconfig"] or data_dir / "kubeconfig"

@@ -11,6 +11,13 @@ from kube_actors.cli import flags
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP
 
+_raft = click.option(
+    "--raft",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="A Raft option of the store, such as pre_vote=false or quorum=flexible:4/2.",
+)
+
 
 @click.command()
 @click.option("--config", type=InputPath(), help="A cluster file; other options override it.")
@@ -62,12 +69,7 @@ from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP
     help="The kubeconfig to merge into [default: DATA_DIR/kubeconfig or .kube-actors/kubeconfig].",
 )
 @flags.quick
-@click.option(
-    "--raft",
-    multiple=True,
-    metavar="NAME=VALUE",
-    help="A Raft option of the store, such as pre_vote=false or quorum=flexible:4/2.",
-)
+@_raft
 @click.option("--protocol", metavar="NAME", help=PROTOCOL_HELP)
 @click.option("--protocol-option", multiple=True, metavar="NAME=VALUE", help=OPTION_HELP)
 @click.option("--dns/--no-dns", default=True, help="Serve cluster DNS [default: on].")
@@ -198,6 +200,7 @@ def run(**options: Any) -> None:
 @flags.etcd_listener
 @flags.quota
 @flags.api
+@_raft
 @click.option(
     "--learner",
     is_flag=True,

@@ -220,11 +220,17 @@ def record_master_count(
         if quorum != "majority":
             write_private(path, f"{quorum}\n".encode())
         store_number(directory, "masters", masters)
+    check_quorum(directory, quorum)
+
+
+def check_quorum(directory: Path, quorum: str) -> None:
+    """Raise DataDirectoryError if a directory that was used before has another quorum system."""
+    path = directory / "quorum"
     used = path.read_text(errors="replace").strip() if path.exists() else "majority"
     if used != quorum:
         raise DataDirectoryError(
             f"{directory} holds a store with the quorum {used}, not {quorum}: start it with "
-            f"`up --raft quorum={used}`, because another could lose acknowledged writes"
+            f"`--raft quorum={used}`, because another could lose acknowledged writes"
         )
 
 

@@ -23,7 +23,6 @@ from kube_actors.actor import (
     Child,
     FaultyNetwork,
     Supervisor,
-    TcpNetwork,
 )
 from kube_actors.actor.loop import HostClock
 from kube_actors.actor.tcp import listen_tcp
@@ -56,6 +55,7 @@ from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.data_layout import check_store_layout
 from kube_actors.cluster.directory import (
     DataDirectoryError,
+    check_quorum,
     cluster_directory,
     read_stored_number,
     record_master_count,
@@ -71,11 +71,13 @@ from kube_actors.cluster.processes.discovery import run_announcer
 from kube_actors.cluster.processes.join import FAULT_REPLIES, Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
+from kube_actors.cluster.processes.quorums import MasterNetwork
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.processes.store_errors import read_store_errors, serve_store_error
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.faults import Pause
+from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.serialization import make_private_directory
 from kube_actors.store import FileDisk
@@ -95,7 +97,8 @@ class MasterOptions:
     ``listen`` is the API address; ``data_dir`` must not be shared. A master that joins a running
     cluster becomes a voter once it has caught up; a ``learner`` only when it is promoted.
     ``client_urls`` is where it serves etcd's API. Above ``quota_bytes`` the store rejects writes
-    (0: no limit). An Event expires ``event_ttl_s`` after its last write (0: never).
+    (0: no limit). An Event expires ``event_ttl_s`` after its last write (0: never). ``raft``
+    replaces the store's fields of ``timings``; its quorum must be the same on all masters.
     """
 
     name: str
@@ -112,6 +115,7 @@ class MasterOptions:
     admission_plugins: tuple[str, ...] = ()
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
     event_ttl_s: float = EVENT_TTL_S
+    raft: RaftOptions | None = None
 
 
 class MasterProcess(anyio.AsyncContextManagerMixin):
@@ -124,10 +128,11 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
     def __init__(self, options: MasterOptions) -> None:
         check_election(len(options.join.masters), options.scheduler)
         self.options = options
+        self._quorum = _checked_quorum(options)
         self.master_list = MasterList(options.join, options.name)
         self.number = self.master_list.number
         self.actor: Actor
-        self.network: TcpNetwork
+        self.network: MasterNetwork
         self.client: Client
         self.health: Health
         self.app: ApiLoadBalancer
@@ -165,7 +170,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         if not self.health.leader:
             answering = sum(1 for each in self.health.members.values() if each is not None)
             said = f"the store has no leader: {answering} of {self.masters} members answer"
-            return "; ".join((said, *refusals(self.network)))
+            return "; ".join((said, *self.network.conflicts.values(), *refusals(self.network)))
         return "" if self.app.masters() else "the API is not served yet"
 
     @property
@@ -218,6 +223,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
     async def __asynccontextmanager__(self) -> AsyncIterator[Self]:
         options = self.options
         pki, name = options.pki, options.name
+        promote, quorum = not options.learner, str(self._quorum)
         self._keys, tls = pki.keys(name), pki.tls(name)
         _check_host(options)
         incarnation = int.from_bytes(os.urandom(4)) >> 1
@@ -229,21 +235,23 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         ):
             check_store_layout(directory, one_member=True)
             _keep_cluster(directory, self.cluster, options.pki)
-            _keep_place(directory, options.join, name, promote=not options.learner)
+            _keep_place(directory, options.join, name, promote=promote, quorum=quorum)
             api = await self._listen()
             self._wiring = PodNetwork(plan, options.listen, dns=dns, suffix=f"/{self.number}")
+            self.network = MasterNetwork(
+                name,
+                self.master_list.join,
+                self._quorum,
+                listen=options.join.masters[name],
+                peers=options.join.others(name),
+                tls=tls,
+                incarnation=incarnation,
+                seed=seed,
+                may_hold=self._may_hold,
+            )
             async with (
                 api,
-                TcpNetwork(
-                    name,
-                    listen=options.join.masters[name],
-                    peers=options.join.others(name),
-                    tls=tls,
-                    incarnation=incarnation,
-                    seed=seed,
-                    may_hold=self._may_hold,
-                    may_send=self.master_list.join.may_send,
-                ) as self.network,
+                self.network,
                 ActorSystem(
                     links := FaultyNetwork(self.network, seed),
                     HostClock(),
@@ -292,6 +300,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         self.health = Health(actor, self.masters, self.app)
         self.master_list.changed = self._follow
         self._faults = SharedFaults(root, links, self.app.faults, self._machine)
+        self.health.quorum = self._faults.quorum = self._quorum
         self._faults.connect(tasks, self.client, lambda: self.health.leader)
         self._lookout = InspectionHandler(actor, self.app, self._faults, self.health)
         self._coordinator = Coordinator(
@@ -320,6 +329,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             commit_notice_s=COMMIT_NOTICE_S,
             scheduler=self.options.scheduler,
             joined=self._joined,
+            raft=self.options.raft,
         )
 
         async def run(actor: Actor) -> None:
@@ -375,6 +385,25 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         raise ValueError(f"unknown path {what!r}: use status or store/VERB")
 
 
+def _checked_quorum(options: MasterOptions) -> QuorumSystem:
+    """Return the store's quorum system; raises InvalidConfig if ``raft`` does not fit the rest."""
+    if options.raft is None:
+        return MAJORITY
+    if options.timings.raft != RaftOptions():
+        raise InvalidConfig("raft replaces the store_* fields of timings: leave those unset")
+    quorum = options.raft.quorum_system
+    if options.join.numbers and not quorum.is_majority:
+        raise InvalidConfig(
+            f"raft: with the quorum {quorum} the members cannot change: list only the initial "
+            "masters in --join, without @NUMBER"
+        )
+    try:
+        quorum.validate(tuple(options.join.places))
+    except ValueError as error:
+        raise InvalidConfig(f"raft: {error}") from None
+    return quorum
+
+
 def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
     """Record the cluster id; raises DataDirectoryError if the directory is another cluster's.
 
@@ -390,8 +419,10 @@ def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
         )
 
 
-def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> None:
-    """Record the master number; raises DataDirectoryError if the directory is another master's.
+def _keep_place(
+    directory: Path, join: Join, name: str, *, promote: bool, quorum: str = "majority"
+) -> None:
+    """Record the master number and quorum; raises DataDirectoryError if the directory has others.
 
     A master that joins a running cluster with a new directory starts with an empty store, as the
     member that the group added.
@@ -399,8 +430,10 @@ def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> Non
     number, founders = join.number(name), len(join.founders)
     kept = read_stored_number(directory, "number")
     joining = kept is None and name in join.numbers
+    if kept is not None or join.numbers:
+        check_quorum(directory, quorum)
     if not join.numbers:
-        record_master_count(directory, founders)
+        record_master_count(directory, founders, quorum)
     elif kept is None and not joining:
         if founders not in MASTER_COUNTS:
             raise InvalidConfig(master_count_error(founders))

@@ -82,6 +82,7 @@ async def test_damaged_or_missing_journal_is_no_violation_and_is_written_again(t
 async def test_masters_that_are_down_at_the_end_are_restarted_and_checked(
     protocol, masters, error, capsys
 ):
+    said = ""
     try:
         async with bare(protocol, masters) as cluster:
             with store_verdict.judging_store(cluster):
@@ -90,9 +91,8 @@ async def test_masters_that_are_down_at_the_end_are_restarted_and_checked(
                 await anyio.sleep(0.1)
                 await store_verdict.wait_for_store(cluster)
     except* click.ClickException as failed:
-        assert error and error in capsys.readouterr().err + repr(failed)
-    else:
-        assert error is None
+        said = capsys.readouterr().err + repr(failed)
+    assert error in said if error else not said
 
 
 @pytest.mark.system
