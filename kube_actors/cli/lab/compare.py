@@ -25,7 +25,8 @@ _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
     "protocols",
     multiple=True,
     metavar="NAME",
-    help="Measure this protocol in place of the experiment's; may be repeated.",
+    help="Measure this protocol in place of the experiment's; may be repeated. On a cluster, "
+    "`default` is the default store.",
 )
 @click.option("--csv", type=FILE, help="Also write the results to this file as CSV.")
 @click.option("--json", type=FILE, help="Also write the results to this file as JSON.")

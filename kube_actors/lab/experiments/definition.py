@@ -2,6 +2,7 @@
 
 import logging
 import math
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches
@@ -23,12 +24,15 @@ from kube_actors.lab.experiments.regions import (
     matrix_pairs,
 )
 from kube_actors.lab.randomized import ROUTES, Setup, check_fault
+from kube_actors.raft import RaftOptions
 from kube_actors.serialization import InputError, Malformed, read_document, shown
 
 logger = logging.getLogger(__name__)
 
 FORMAT: Final = 1
 POINTS_MAX: Final = 1000
+DEFAULT_STORE: Final = "default"
+"""The value of ``protocol`` that stands for a cluster's own store, which is no lab protocol."""
 SHIPPED: Final = (
     "wan-elections",
     "timeout-range",
@@ -82,10 +86,13 @@ class ClusterSize:
 
 @frozen
 class Point:
-    """One combination of an experiment's swept settings; ``labels`` has each one's value."""
+    """One combination of an experiment's swept settings; ``labels`` has each one's value.
+
+    On a cluster's default store, ``protocol`` is that store's options.
+    """
 
     labels: Mapping[str, str]
-    protocol: Protocol
+    protocol: Protocol | RaftOptions
     setup: Setup
     schedule: Schedule
     fault_offset_s: Distribution
@@ -208,6 +215,12 @@ def _parse(data: Any, directory: Path, protocols: Sequence[str] = ()) -> Experim
     for index, name in enumerate(metrics):
         if name in CLUSTER_METRICS and not all(point.cluster for point in points):
             raise Malformed(f"metrics[{index}]", f"{name} needs a cluster: add cluster: true")
+        if name == "split_leases" and any(isinstance(p.protocol, RaftOptions) for p in points):
+            raise Malformed(
+                f"metrics[{index}]",
+                f"{name} is not measured on the default store, whose members' histories are not "
+                "compared: remove it, or use the protocol raft",
+            )
     for warning in dict.fromkeys(_check_regions(points, settings)):
         logger.warning("warning: %s", warning)
     return Experiment(str(data.get("title") or ""), seeds, tuple(points), metrics, plot)
@@ -306,12 +319,14 @@ def _cluster(settings: _Settings, masters: int) -> ClusterSize | None:
     )
 
 
-def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol:
+def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol | RaftOptions:
     """Load a point's protocol with its options. Raises Malformed.
 
     Each option is first tried alone, so that an error points to that option's place in the file.
     """
     source, path = settings["protocol"]
+    if source == DEFAULT_STORE:
+        return _default_store(settings, nodes)
     if not isinstance(source, str | type):
         raise Malformed(path, f"expected a name or file.py:Class, got {shown(source)}")
     with _errors_at(path):
@@ -334,6 +349,27 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol:
         )
         raise Malformed(next(blamed_paths, path), str(error)) from None
     return protocol
+
+
+def _default_store(settings: _Settings, masters: int) -> RaftOptions:
+    """Read the options of the default store. Raises Malformed, at the option that it names."""
+    path = settings["protocol"][1]
+    if settings["cluster"][0] is False:
+        raise Malformed(
+            path, "the default store needs a cluster: add cluster: true, or use the protocol raft"
+        )
+    given = {
+        key.removeprefix("options."): option
+        for key, option in settings.given.items()
+        if key.startswith("options.")
+    }
+    try:
+        options = RaftOptions.from_mapping({name: value for name, (value, _) in given.items()})
+        options.validate(range(1, masters + 1))
+    except ValueError as error:
+        named = (given[word][1] for word in re.findall(r"\w+", str(error)) if word in given)
+        raise Malformed(next(named, path), str(error)) from None
+    return options
 
 
 def _schedule(faults: Any, path: str, setup: Setup) -> Schedule:

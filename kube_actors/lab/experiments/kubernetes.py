@@ -1,11 +1,13 @@
-"""Measures one run of an experiment on a whole cluster, whose store runs on the protocol.
+"""Measures one run of an experiment on a whole cluster, on a protocol or the default store.
 
 The experiment's nodes are the masters. Its clients create and read ConfigMaps, while a Deployment
-rolls out. This is the only module of the lab that imports Kubernetes, and it is loaded on demand.
+rolls out. In the lab only this module and its probe import Kubernetes, and they load on demand.
 """
 
+import logging
 import math
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import count, permutations
@@ -17,19 +19,22 @@ from attrs import evolve, fields_dict
 
 from kube_actors.actor import ActorError, Address, MemoryNetwork
 from kube_actors.actor.loop import Timers
-from kube_actors.actor.messaging import Envelope
+from kube_actors.actor.messaging import Envelope, undeliverable
 from kube_actors.api import Object, StatusError
 from kube_actors.campaign.runner import ClusterRun
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, InvalidConfig
+from kube_actors.cluster.custom_consensus import StoreMonitor
 from kube_actors.cluster.faults import link_state, machine_of
 from kube_actors.consensus import LabError
 from kube_actors.faults import Fault, Pause, Schedule
 from kube_actors.invariants import Livelock, Violation
 from kube_actors.lab.experiments.definition import Point
 from kube_actors.lab.experiments.elections import ElectionTimer
+from kube_actors.lab.experiments.member_probe import PROBE, MemberProbe
 from kube_actors.lab.experiments.metrics import Sample, summarize
 from kube_actors.lab.randomized import Setup
+from kube_actors.raft import RaftOptions, SafetyViolation
 from kube_actors.store import MemoryDisk, Range, StoreClient
 
 _ROLLOUT_S: Final = 40.0
@@ -55,18 +60,44 @@ class _RegionalNetwork(MemoryNetwork):
     """Delays messages by the experiment's latencies, from when ``timers`` is set.
 
     Worker node N is beside master N, counting round. The faults apply at the end of the delay.
+    A ``probe`` is told when members talk, start and stop, and neither delays nor faults touch it.
     """
 
-    def __init__(self, seed: int, setup: Setup) -> None:
+    def __init__(self, seed: int, setup: Setup, probe: MemberProbe | None) -> None:
         super().__init__(seed)
+        self._stir = probe.stir if probe else lambda address: None
+        self._receivers: dict[Address, Callable[[Envelope], None]] = {}
         self.timers: Timers | None = None
         self.messages = self.bytes = 0
         self._setup, self._draw = setup, Random(f"{seed}/latency")
         self._arrivals_s: dict[tuple[str, str], float] = {}
 
+    def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
+        def deliver_to_member(envelope: Envelope) -> None:
+            deliver(envelope)
+            if envelope.source.startswith("store/"):
+                self._stir(address)
+
+        super().attach(
+            address, deliver_to_member if address.startswith("store/") else deliver, timers
+        )
+        self._receivers[address] = deliver
+        self._stir(address)
+
+    def detach(self, address: Address) -> None:
+        super().detach(address)
+        self._receivers.pop(address, None)
+        self._stir(address)
+
     def send(self, envelope: Envelope) -> None:
         ends = (envelope.source, envelope.target)
+        if PROBE in ends:
+            arriving = envelope if envelope.target in self._receivers else undeliverable(envelope)
+            if arriving and arriving.target in self._receivers:
+                self._receivers[arriving.target](arriving)
+            return
         if all(end.startswith("store/") for end in ends):
+            self._stir(envelope.source)
             self.messages += 1
             self.bytes += len(envelope.frame.header) + sum(map(len, envelope.frame.blobs))
         if self.timers is None or not (delay_s := self._delay_s(*ends)):
@@ -109,7 +140,11 @@ class _Run(ClusterRun[Sample | Violation]):
         self._point, self._setup, self._size = point, point.setup, point.cluster
         self._schedule = Schedule(evolve(e, fault=_on_masters(e.fault)) for e in schedule.entries)
         self._masters = range(1, point.setup.nodes + 1)
-        self._network = _RegionalNetwork(seed, point.setup)
+        self._raft = point.protocol if isinstance(point.protocol, RaftOptions) else None
+        self._probe = MemberProbe(self._masters, self._raft.tick_s) if self._raft else None
+        self._network = _RegionalNetwork(seed, point.setup, self._probe)
+        self._violations: list[Violation] = []
+        """Those of the default store, which has no monitor."""
         self._disks = {master: _Disk() for master in self._masters}
         self._elections = ElectionTimer(point.setup.nodes, point.warmup_s or 1e-9)
         self._replies: list[tuple[float, float]] = []
@@ -119,11 +154,25 @@ class _Run(ClusterRun[Sample | Violation]):
         self._rolled_out = anyio.Event()
         self._counts = {"rollout_s": math.inf}
 
+    @property
+    def _members(self) -> MemberProbe | StoreMonitor:
+        """The source of the members' statuses."""
+        source = self._probe or self.cluster.monitor
+        assert source is not None
+        return source
+
+    def logged(self, record: logging.LogRecord) -> None:
+        super().logged(record)
+        if self._raft and record.exc_info and isinstance(record.exc_info[1], SafetyViolation):
+            self._violations.append(Violation("exception", str(record.exc_info[1]), self.now_s))
+
     def make_cluster(self) -> Cluster:
+        protocol = self._point.protocol
         return Cluster(
             self._setup.nodes,
             self._size.nodes,
-            protocol=self._point.protocol,
+            protocol=None if isinstance(protocol, RaftOptions) else protocol,
+            raft=self._raft,
             network=self._network,
             disk=self._disks.__getitem__,
             images={"web": self._pod},
@@ -132,6 +181,8 @@ class _Run(ClusterRun[Sample | Violation]):
 
     async def set_up(self) -> None:
         cluster = self.cluster
+        if self._probe:
+            self.tasks.start_soon(self._probe.run, cluster.system)
         await self._deploy(1)
         await cluster.wait_for("deployment/web", partial(_is_rolled_out, 1), timeout_s=_ROLLOUT_S)
         del self._running[:-1]
@@ -142,8 +193,7 @@ class _Run(ClusterRun[Sample | Violation]):
             cluster.faults.machines[f"master/{master}"].labels = {"region": region}
 
     async def disturb(self) -> None:
-        assert self.cluster.monitor
-        self.cluster.monitor.on_status = self._observe
+        self._members.on_status = self._observe
         self.cluster.faults.listeners.append(lambda _: self._observe())
         self._observe()
         self.tasks.start_soon(self._roll_out)
@@ -152,7 +202,7 @@ class _Run(ClusterRun[Sample | Violation]):
                 users.start_soon(self._use, number)
             await self.play(self._schedule, self._setup.duration_s)
             users.cancel_scope.cancel()
-        self.cluster.monitor.on_status = lambda: None
+        self._members.on_status = lambda: None
         self._traffic = self._network.messages, self._network.bytes
         if self.skipped:
             raise LabError(f"seed {self.seed}: a fault could not be injected: {self.skipped[0]}")
@@ -162,7 +212,12 @@ class _Run(ClusterRun[Sample | Violation]):
         with anyio.move_on_after(_ROLLOUT_S):
             await self._rolled_out.wait()
         missing = await self._missing(serializable=False) or await self._missing(serializable=True)
-        self._counts["lost_objects"] = len(set[str]().union(*missing)) if missing else math.inf
+        lost = set[str]().union(*missing)
+        self._counts["lost_objects"] = len(lost) if missing else math.inf
+        if lost and self._raft:
+            name, text = f"configmaps/default/{min(lost)}", "a member lacks acknowledged objects"
+            text += f": {len(lost)}, such as {name}"
+            self._violations.append(Violation("object-kept", text, self.now_s, object=name))
 
     async def _missing(self, *, serializable: bool) -> list[set[str]]:
         """Return the acknowledged objects that each member lacks, if it answers."""
@@ -178,7 +233,8 @@ class _Run(ClusterRun[Sample | Violation]):
         return missing
 
     def outcome(self) -> Sample | Violation:
-        point, violations = self._point, self.cluster.store_violations
+        point = self._point
+        violations = self._violations if self._raft else self.cluster.store_violations
         if violations and self._setup.check:
             return violations[0]
         counts = self._counts | {
@@ -192,12 +248,11 @@ class _Run(ClusterRun[Sample | Violation]):
         return evolve(sample, cluster=counts)
 
     def _observe(self) -> None:
-        assert self.cluster.monitor
         active = list(self.cluster.faults.active)
         if self.now_s >= self._setup.duration_s - 1e-9:
             return
         paused = {n for handle in active if isinstance(handle.fault, Pause) for n in handle.targets}
-        statuses = self.cluster.monitor.statuses.items()
+        statuses = self._members.statuses.items()
         links = {
             (one, other): link_state(active, f"store/{one}", f"store/{other}")
             for one, other in permutations(self._masters, 2)
@@ -264,8 +319,7 @@ class _Run(ClusterRun[Sample | Violation]):
                 await anyio.sleep(max(setup.think_s(random), _PAUSE_MIN_S))
 
     def _choose_master(self, client: int, random: Random) -> int:
-        assert self.cluster.monitor
-        setup, statuses = self._setup, self.cluster.monitor.statuses
+        setup, statuses = self._setup, self._members.statuses
         running = sorted(statuses) or [1]
         if setup.route == "random":
             return random.choice(running)

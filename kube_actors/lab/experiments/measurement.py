@@ -11,10 +11,15 @@ from typing import Any, Final
 from attrs import evolve
 
 from kube_actors.campaign import Round, run_rounds
-from kube_actors.consensus import LabError, Status
+from kube_actors.consensus import LabError, Protocol, Status
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violation
-from kube_actors.lab.experiments.definition import PLOTTED_SAMPLES, Experiment, Point
+from kube_actors.lab.experiments.definition import (
+    DEFAULT_STORE,
+    PLOTTED_SAMPLES,
+    Experiment,
+    Point,
+)
 from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.metrics import Sample, explain_gap, find_metric, summarize
 from kube_actors.lab.experiments.results import Results, Row
@@ -54,8 +59,9 @@ def compare(
         raise LabError("an experiment needs at least one seed")
     counts_bytes = "bytes_per_op" in experiment.metrics
     for point in points:
-        short_setup = evolve(point.setup, duration_s=point.warmup_s + _AUDITED_S, check=False)
-        check_determinism(point.protocol, run_seeds[0], point.schedule, short_setup)
+        if isinstance(point.protocol, Protocol):
+            short_setup = evolve(point.setup, duration_s=point.warmup_s + _AUDITED_S, check=False)
+            check_determinism(point.protocol, run_seeds[0], point.schedule, short_setup)
     tasks = ((index, seed) for index in range(len(points)) for seed in run_seeds)
     runs = run_rounds(
         lambda task: _measure(points[task[0]], task[1], counts_bytes),
@@ -76,8 +82,11 @@ def compare(
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
     """Aggregate a point's runs. One with a violation is listed, and left out of the metrics."""
     samples = [run for run in measured.values() if isinstance(run, Sample)]
+    protocol, store = DEFAULT_STORE, "default store"
+    if isinstance(point.protocol, Protocol):
+        protocol, store = point.protocol.node.__name__, f"lab protocol {point.protocol.name}"
     return Row(
-        point.labels or {"protocol": point.protocol.node.__name__},
+        point.labels or {"protocol": protocol},
         {name: find_metric(name)(samples) for name in experiment.metrics},
         {
             name: sorted(value for sample in samples for value in getattr(sample, field))
@@ -89,6 +98,7 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
             for name in (*experiment.metrics, *PLOTTED_SAMPLES)
             if (note := explain_gap(name, samples))
         },
+        store if point.cluster else "",
     )
 
 
@@ -106,6 +116,7 @@ def _measure(point: Point, seed: int, counts_bytes: bool) -> Sample | Violation:
         from kube_actors.lab.experiments.kubernetes import measure_cluster
 
         return measure_cluster(point, seed, schedule)
+    assert isinstance(point.protocol, Protocol)
     simulation = Simulation(point.protocol, seed, point.setup)
     meter = _Meter(simulation, point, counts_bytes)
     outcome = simulation.run(schedule, meter)

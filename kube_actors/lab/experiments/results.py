@@ -25,6 +25,7 @@ class Row:
         samples: All values of ``election_cdf`` and ``latency_cdf``, sorted, in milliseconds.
         violations: The violation of each seed that had one.
         notes: Why a metric or a distribution lacks data, such as ``never elected``.
+        store: On a cluster, ``default store`` or ``lab protocol NAME``; otherwise empty.
     """
 
     labels: Mapping[str, str]
@@ -32,6 +33,7 @@ class Row:
     samples: Mapping[str, Sequence[float]] = field(factory=dict, repr=False)
     violations: Mapping[int, Violation] = Factory(dict)
     notes: Mapping[str, str] = Factory(dict)
+    store: str = ""
 
 
 @frozen
@@ -46,22 +48,30 @@ class Results:
     rows: Sequence[Row]
     plotted: Sequence[str] = ()
 
+    def _store_column(self, text: str) -> list[str]:
+        """Return a cell of the last column, which only experiments on a cluster have."""
+        return [text] if any(row.store for row in self.rows) else []
+
     def to_table(self) -> str:
         """Return an aligned Markdown table with each value and its confidence interval."""
-        lines = [[*self.rows[0].labels, *self.rows[0].metrics]]
+        lines = [[*self.rows[0].labels, *self.rows[0].metrics, *self._store_column("measured_on")]]
         for row in self.rows:
             cells = [_cell(value, row.notes.get(name, "-")) for name, value in row.metrics.items()]
-            lines.append([*row.labels.values(), *cells])
+            lines.append([*row.labels.values(), *cells, *self._store_column(row.store or "-")])
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
         lines.insert(1, ["-" * width for width in widths])
         return "\n".join(f"| {' | '.join(map(str.ljust, line, widths))} |" for line in lines)
 
     def to_csv(self) -> str:
-        """Return CSV with the columns NAME, NAME_low and NAME_high for each metric."""
+        """Return CSV with the columns NAME, NAME_low and NAME_high for each metric.
+
+        On a cluster, the last column is ``measured_on``, the row's ``store``.
+        """
         text = io.StringIO()
         first = self.rows[0]
         writer = csv.writer(text, lineterminator="\n")
         columns = [name + suffix for name in first.metrics for suffix in ("", "_low", "_high")]
+        columns += self._store_column("measured_on")
         writer.writerow(map(_escape_formula, [*first.labels, "seeds", "violations", *columns]))
         for row in self.rows:
             values = [
@@ -70,7 +80,8 @@ class Results:
                 for value in (metric.value, metric.low, metric.high)
             ]
             labels = map(_escape_formula, row.labels.values())
-            writer.writerow([*labels, self.seeds, len(row.violations), *values])
+            store = self._store_column(row.store)
+            writer.writerow([*labels, self.seeds, len(row.violations), *values, *store])
         return text.getvalue()
 
     def to_json(self) -> str:
@@ -84,6 +95,7 @@ class Results:
                     for seed, violation in row.violations.items()
                 ],
                 "notes": {name: note for name, note in row.notes.items() if name in row.metrics},
+                **({"store": row.store} if row.store else {}),
             }
             for row in self.rows
         ]

@@ -1,0 +1,75 @@
+"""Follows the roles of the default store's members, which report to no observer."""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Final
+
+import anyio
+
+from kube_actors.actor import Actor, ActorError, ActorSystem
+from kube_actors.consensus import Status
+from kube_actors.store import GetStatus, MemberStatus
+
+PROBE: Final = "client/member-probe"
+"""The probe's address. The network must deliver its messages at once, whatever the faults."""
+_PATIENCE_S: Final = 3600.0
+"""A paused member answers when it resumes, and a dead one fails the call."""
+
+
+class MemberProbe:
+    """Asks a member for its status whenever it has talked to another, and at least once a tick.
+
+    Asking takes no virtual time, so a change is seen at the time of the message that goes with it.
+
+    Attributes:
+        statuses: The status of each running member, by the number of its master.
+        on_status: Called after each change of ``statuses``.
+    """
+
+    def __init__(self, masters: Iterable[int], tick_s: float) -> None:
+        self.statuses: dict[int, Status] = {}
+        self.on_status: Callable[[], None] = lambda: None
+        self._masters, self._tick_s = tuple(masters), tick_s
+        self._answers: dict[int, MemberStatus] = {}
+        self._stirred: dict[str, anyio.Event] = {}
+
+    def stir(self, address: str) -> None:
+        """Note that the member at an address may have changed."""
+        if event := self._stirred.get(address):
+            event.set()
+
+    async def run(self, system: ActorSystem) -> None:
+        """Follow all members until cancelled."""
+        async with system.client(PROBE) as actor, anyio.create_task_group() as tasks:
+            for master in self._masters:
+                tasks.start_soon(self._follow, actor, master)
+
+    async def _follow(self, actor: Actor, master: int) -> None:
+        address = f"store/{master}"
+        while True:
+            stirred = self._stirred[address] = anyio.Event()
+            answer = None
+            with suppress(ActorError):
+                answer = await actor.call(address, GetStatus(), timeout_s=_PATIENCE_S)
+            self._record(master, answer)
+            with anyio.move_on_after(self._tick_s):
+                await stirred.wait()
+
+    def _record(self, master: int, answer: MemberStatus | None) -> None:
+        if answer is None:
+            self._answers.pop(master, None)
+        else:
+            self._answers[master] = answer
+        # A member that was rebuilt has another ID than its master's number.
+        places = {each.member: place for place, each in self._answers.items()}
+        statuses = {
+            place: Status(
+                "leader" if each.leader and each.leader == each.member else "follower",
+                each.term,
+                leader=places.get(each.leader, each.leader),
+            )
+            for place, each in sorted(self._answers.items())
+        }
+        if statuses != self.statuses:
+            self.statuses = statuses
+            self.on_status()

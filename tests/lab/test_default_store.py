@@ -1,0 +1,85 @@
+"""An experiment on a cluster measures the default store as ``protocol: default``."""
+
+import json
+
+import pytest
+
+from kube_actors.lab import Experiment, LabError, compare
+from kube_actors.lab.experiments import kubernetes
+from kube_actors.raft import RaftOptions
+
+SMALL = {
+    "seeds": "0",
+    "cluster": {"nodes": 1, "replicas": 1},
+    "protocol": "default",
+    "reads": 0,
+    "think_ms": 200,
+    "warmup_s": 0.5,
+    "duration_s": 1,
+}
+
+
+def values(results):
+    return [[metric.value for metric in row.metrics.values()] for row in results.rows]
+
+
+@pytest.mark.parametrize(
+    ("change", "error"),
+    [
+        ({"cluster": False}, "protocol: the default store needs a cluster"),
+        ({"metrics": ["split_leases"]}, "split_leases is not measured on the default store"),
+        ({"options": {"prevote": True}}, "options.prevote: unknown Raft option"),
+        ({"options": {"quorum": "flexible:4/2"}}, "options.quorum: .* there are 3 voters"),
+    ],
+)
+def test_what_the_default_store_cannot_do_is_refused_by_name(change, error):
+    with pytest.raises(LabError, match=error):
+        Experiment.from_data(SMALL | change)
+
+
+def test_options_are_checked_together_and_start_from_a_clusters_defaults():
+    options = {"heartbeat_ticks": 12, "election_ticks": 40}
+    (point,) = Experiment.from_data(SMALL | {"options": options}).points
+    assert point.protocol == RaftOptions(**options)
+
+
+def test_election_of_the_default_store_takes_as_long_as_its_options_say():
+    experiment = SMALL | {
+        "options": {"election_ticks": 30, "election_ticks_max": 40},
+        "duration_s": 4,
+        "faults": [{"at_s": 1, "fault": "partition", "targets": ["leader"]}],
+        "metrics": ["elections", "election_ms", "lost_objects"],
+    }
+    results = compare(experiment)
+    assert values(results) == [[1, pytest.approx(1750, abs=350), 0]]
+    assert "| default store " in results.to_table()
+    assert results.to_csv().endswith(",default store\n")
+    assert json.loads(results.to_json())["rows"][0]["store"] == "default store"
+
+
+@pytest.mark.system
+def test_clients_find_the_leader_of_the_default_store_and_wait_for_its_disk():
+    experiment = SMALL | {
+        "nodes": ["us", "eu", "eu"],
+        "latency_ms": {"us": {"eu": 20}},
+        "disk_ms": 5,
+        "clients": {"us": 1},
+        "route": "leader",
+        "warmup_s": 4,
+        "faults": [{"at_s": 0, "for_s": 2, "fault": "partition", "targets": ["node/1"]}],
+        "metrics": ["latency_p50_ms", "elections"],
+    }
+    chosen = []
+    choose = kubernetes._Run._choose_master
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            kubernetes._Run, "_choose_master", lambda *a: chosen.append(choose(*a)) or chosen[-1]
+        )
+        assert values(compare(experiment)) == [[pytest.approx(45, abs=1), 0]]
+    assert (chosen[0], chosen[-1] in (2, 3)) == (1, True)
+
+
+@pytest.mark.system
+def test_table_tells_the_adapter_from_the_default_store():
+    results = compare(SMALL | {"nodes": 1, "sweep": {"protocol": ["default", "raft"]}})
+    assert [row.store for row in results.rows] == ["default store", "lab protocol raft"]
