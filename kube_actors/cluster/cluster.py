@@ -53,7 +53,7 @@ from kube_actors.cluster.lifecycle import Lifecycle, OfRun
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
-from kube_actors.cluster.plan import plan_cluster
+from kube_actors.cluster.plan import StoreChoice, plan_cluster
 from kube_actors.cluster.running import Memory, RunningCluster
 from kube_actors.cluster.simulated import (
     DEFAULT_LISTEN,
@@ -197,7 +197,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
         commands, programs = split_images(images, specs)
-        self.config = ClusterConfig(
+        self.config = config = ClusterConfig(
             masters=masters,
             nodes=specs,
             data_dir=data_dir,
@@ -222,21 +222,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             allow_host_ports=allow_host_ports,
             local_images=local_images,
         )
-        self._memory, self._plan = (
-            Memory(),
-            plan_cluster(
-                self.config,
-                programs,
-                network,
-                clock,
-                ready_timeout_s,
-                stages,
-                protocol,
-                engine,
-                disk,
-                snapshot,
-            ),
-        )
+        store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()
+        self._plan = plan_cluster(config, programs, store, network, clock, ready_timeout_s, stages)
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator[None]:

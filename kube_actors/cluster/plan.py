@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import (
@@ -57,19 +57,26 @@ class ClusterPlan:
         return self.config.data_dir is not None or self.engine is not None
 
 
+class StoreChoice(NamedTuple):
+    """The arguments of ``Cluster`` that replace its store, or fill it."""
+
+    protocol: object
+    engine: Engine | None
+    disk: Callable[[int], Disk] | None
+    snapshot: bytes | None
+
+
 def plan_cluster(
     config: ClusterConfig,
     programs: "Mapping[str, Program | PythonImage]",
+    store: StoreChoice,
     network: MemoryNetwork | None,
     clock: Clock | None,
     ready_timeout_s: float,
     stages: Any,
-    protocol: object,
-    engine: Engine | None,
-    disk: Callable[[int], Disk] | None,
-    snapshot: bytes | None,
 ) -> ClusterPlan:
     """Combine the arguments of ``Cluster``. Raises InvalidConfig if two of them conflict."""
+    protocol, engine, disk, snapshot = store
     if engine is not None and config.raft is not None:
         raise InvalidConfig("raft configures the embedded store: omit it or engine")
     if engine is not None and protocol is not None:

@@ -2,10 +2,11 @@
 
 import re
 from datetime import timedelta
-from typing import Any, Final, overload
+from typing import Any, Final, TypeVar
 
 from kube_actors.serialization.errors import Malformed, shown
 
+Absent = TypeVar("Absent", float, None)
 Duration = float | str | timedelta
 """Seconds, or a text such as ``5m``."""
 
@@ -22,11 +23,7 @@ def parse_duration(text: str) -> float:
     return round(-total_s if text[0] == "-" else total_s, 9)
 
 
-@overload
-def seconds_of(duration: Duration) -> float: ...
-@overload
-def seconds_of(duration: Duration | None) -> float | None: ...
-def seconds_of(duration: Duration | None) -> float | None:
+def seconds_of(duration: Duration | Absent) -> float | Absent:
     """Return the seconds of a duration; a bare number is in seconds. Raises Malformed."""
     if not isinstance(duration, str | timedelta):
         return duration

@@ -37,11 +37,11 @@ def has_setting(parser: pytest.Parser, name: str) -> bool:
 def is_own_marker(item: Any, marker: pytest.Mark, keywords: Collection[str]) -> bool:
     """Tell our marker of an async test, which takes these keywords, from another project's.
 
-    It is ours if the suite uses this package. Otherwise it must fit ours, and, if the suite has
-    declared it too, show that by a keyword.
+    It is ours if the test's module imports this package. Otherwise it must fit ours; if the suite
+    has declared it too, it needs a keyword, or a helper that has imported this package.
     """
     imported = vars(item.module).values() if getattr(item, "module", None) else ()
-    if "kube_actors.cluster" in sys.modules or any(map(_is_ours, imported)):
+    if any(map(_is_ours, imported)):
         return True
     lines = (line for line in item.config.getini("markers") if "kube_actors" not in line)
     is_declared = any(re.match(rf"\s*{marker.name}\b", line) for line in lines)
@@ -49,7 +49,7 @@ def is_own_marker(item: Any, marker: pytest.Mark, keywords: Collection[str]) -> 
         inspect.unwrap(item.obj, stop=inspect.iscoroutinefunction)
     )
     fits = is_async and not marker.args and marker.kwargs.keys() <= {*keywords}
-    return fits and bool(marker.kwargs or not is_declared)
+    return fits and bool(marker.kwargs or not is_declared or "kube_actors.cluster" in sys.modules)
 
 
 def _is_ours(value: object) -> bool:

@@ -27,6 +27,7 @@ def values(results):
     ("change", "error"),
     [
         ({"cluster": False}, "protocol: the default store needs a cluster"),
+        ({"options": {"allow_unsafe_quorum": True}}, "allow_unsafe_quorum needs the protocol raft"),
         ({"metrics": ["split_leases"]}, "split_leases is not measured on the default store"),
         ({"options": {"prevote": True}}, "options.prevote: unknown Raft option"),
         ({"options": {"quorum": "flexible:4/2"}}, "options.quorum: .* there are 3 voters"),
@@ -83,3 +84,14 @@ def test_clients_find_the_leader_of_the_default_store_and_wait_for_its_disk():
 def test_table_tells_the_adapter_from_the_default_store():
     results = compare(SMALL | {"nodes": 1, "sweep": {"protocol": ["default", "raft"]}})
     assert [row.store for row in results.rows] == ["default store", "lab protocol raft"]
+
+
+def test_an_acknowledged_object_that_the_default_store_lacks_is_a_violation(monkeypatch):
+    recover = kubernetes._Run.recover
+
+    async def after_a_loss(run):
+        await run.cluster.client.delete("configmaps", run._created[0])
+        await recover(run)
+
+    monkeypatch.setattr(kubernetes._Run, "recover", after_a_loss)
+    assert compare(SMALL).rows[0].violations[0].invariant == "object-kept"

@@ -366,6 +366,8 @@ def _default_store(settings: _Settings, masters: int) -> RaftOptions:
     try:
         options = RaftOptions.from_mapping({name: value for name, (value, _) in given.items()})
         options.validate(range(1, masters + 1))
+        if options.allow_unsafe_quorum:  # Members whose commits differ flood each other.
+            raise ValueError("allow_unsafe_quorum needs the protocol raft, which has a monitor")
     except ValueError as error:
         named = (given[word][1] for word in re.findall(r"\w+", str(error)) if word in given)
         raise Malformed(next(named, path), str(error)) from None

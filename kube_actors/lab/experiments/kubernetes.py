@@ -203,6 +203,8 @@ class _Run(ClusterRun[Sample | Violation]):
             await self.play(self._schedule, self._setup.duration_s)
             users.cancel_scope.cancel()
         self._members.on_status = lambda: None
+        if self._probe:
+            self._probe.stop()
         self._traffic = self._network.messages, self._network.bytes
         if self.skipped:
             raise LabError(f"seed {self.seed}: a fault could not be injected: {self.skipped[0]}")

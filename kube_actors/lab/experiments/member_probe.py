@@ -29,6 +29,7 @@ class MemberProbe:
     def __init__(self, masters: Iterable[int], tick_s: float) -> None:
         self.statuses: dict[int, Status] = {}
         self.on_status: Callable[[], None] = lambda: None
+        self.stop: Callable[[], None] = lambda: None
         self._masters, self._tick_s = tuple(masters), tick_s
         self._answers: dict[int, MemberStatus] = {}
         self._stirred: dict[str, anyio.Event] = {}
@@ -39,8 +40,9 @@ class MemberProbe:
             event.set()
 
     async def run(self, system: ActorSystem) -> None:
-        """Follow all members until cancelled."""
+        """Follow all members until ``stop`` is called."""
         async with system.client(PROBE) as actor, anyio.create_task_group() as tasks:
+            self.stop = tasks.cancel_scope.cancel
             for master in self._masters:
                 tasks.start_soon(self._follow, actor, master)
 
