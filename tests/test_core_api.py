@@ -11,7 +11,7 @@ from collections import Counter
 from contextlib import AbstractAsyncContextManager
 from datetime import timedelta
 from enum import Enum
-from functools import partial
+from functools import partial, wraps
 
 import anyio
 import pytest
@@ -21,6 +21,8 @@ from kube_actors.actor import ActorEnded
 from kube_actors.cluster import NotRunning
 from kube_actors.faults import Delay, Entry, Kill
 from kube_actors.lab import LabError, Node, load_protocol
+from kube_actors.operators import Program
+from kube_actors.plugins import Result
 from tests.core_api import CONFIG_MAP, calls, idle, parameters, valid_arguments, valid_values
 
 pytestmark = pytest.mark.anyio
@@ -220,6 +222,8 @@ async def test_an_argument_that_a_request_ignores_warns():
             (partial(client.delete_collection, "pv", "a", label_selector="a"), "namespace is"),
             (partial(client.items, "pods", "*"), "no namespace can be called"),
             (partial(client.wait_for, "cm/a,b", "delete"), "names nothing"),
+            (partial(cluster.eventually, "cm/a/default", "delete"), "is no namespace 'a'"),
+            (partial(client.wait_for, "cm/defualt/a", "delete"), "did you mean 'default'"),
             (partial(cluster.faults.is_up, "node-1"), "did you mean 'node/node-1'"),
             (partial(cluster.faults.pause("node/node-1").release, "node-1"), "'node-1' is ignored"),
         ):
@@ -238,6 +242,14 @@ async def test_odd_values_that_worked_in_a_release_still_do():
         created = await client.create(CONFIG_MAP, dry_run=0)
         assert await client.items("cm", Enum("Space", {"DEFAULT": "default"}, type=str).DEFAULT)
         assert NodeSpec(cpu=0.5, memory=1024) == NodeSpec(cpu="0.5", memory="1024")
+        assert len(await client.apply([[CONFIG_MAP], [CONFIG_MAP]])) == 2
+        assert await client.wait_for("cm/a", wraps(lambda obj, extra: 0)(lambda obj: True))
+        with pytest.warns(RuntimeWarning, match="env takes a dict"):
+            Program(idle, env=[("MODE", "test")])
+        with pytest.warns(RuntimeWarning, match="timeout_s takes 0 or more"):
+            assert await client.wait_for("cm/a", "create", timeout_s=-0.1)
+        result = Result(children=iter([CONFIG_MAP]))
+        assert [*result.children] == [*result.children] == [CONFIG_MAP]
         version = int(created["metadata"]["resourceVersion"])
         assert await client.get("cm", "a", None, subresource=None, resource_version=version)
         with pytest.warns(RuntimeWarning, match="limit takes an integer, not '1'"):

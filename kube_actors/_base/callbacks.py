@@ -12,7 +12,10 @@ USER_ERRORS: Final = (Exception, SystemExit)
 def takes(function: Any, arguments: int) -> bool:
     """Check whether ``function`` can be called with that many positional arguments."""
     try:
-        inspect.signature(function).bind(*[None] * arguments)
+        # A decorator may supply arguments of the function that it wraps, or only pass them on.
+        own = inspect.signature(function, follow_wrapped=False)
+        passes_on = any(each.kind is each.VAR_POSITIONAL for each in own.parameters.values())
+        (inspect.signature(function) if passes_on else own).bind(*[None] * arguments)
     except TypeError:
         return False
     except ValueError:

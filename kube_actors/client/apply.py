@@ -91,7 +91,7 @@ def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
 
 async def apply_all(
     client: Verbs,
-    manifest: Manifest | Iterable[Manifest],
+    manifest: Manifest | Iterable[Manifest | Iterable[Any]],
     namespace: str | None,
     *,
     force: bool = True,

@@ -198,7 +198,7 @@ class Client(Verbs, PodStreaming):
     @checked
     async def apply(
         self,
-        manifest: Manifest | Iterable[Manifest],
+        manifest: Manifest | Iterable[Manifest | Iterable[Any]],
         *,
         namespace: str | None = None,
         force: bool = True,

@@ -7,7 +7,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from kube_actors._base.callbacks import check_function, plain_result
+from kube_actors._base.callbacks import plain_result
 from kube_actors._base.frozen import frozen
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.api import JsonPath, JsonPathError, MissingElement, Object, parse_jsonpath
@@ -200,7 +200,6 @@ def _parse_expression(text: str) -> Condition:
 
 
 def _wrap_function(function: Callable[[Object], object]) -> Condition:
-    check_function("a condition", function, "obj", may_await=False)
     name = getattr(function, "__name__", "the condition")
 
     def explain(obj: Object) -> str:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from typing import Final
 
@@ -103,12 +104,13 @@ def split_target(text: str) -> tuple[str, str, str, str]:
 
 
 async def find_target(
-    client: Verbs, text: str, namespace: str | None, default: str
+    client: Verbs, text: str, namespace: str | None, default: str, *, is_absent: bool = False
 ) -> ObjectTarget:
     """Parse a target and look up its kind. Raises ValueError or UnknownKind.
 
     Its namespace is its own, or ``namespace``, or ``default``. As for a fault, labels after a bare
-    kind select in all namespaces.
+    kind select in all namespaces. A target that ``is_absent`` passes if it is misspelt, so its
+    namespace is looked up.
     """
     word, own, name, labels = split_target(text)
     try:
@@ -123,6 +125,8 @@ async def find_target(
         raise ValueError(f"a target must be {_FORMS}, not {text!r}")
     if kind.group not in _ANY_NAMES and re.search(r"[\s,A-Z]", name):
         warn_caller(f"the target {text!r} names nothing: a name has no blank, comma or capital")
+    if own and is_absent and not _is_glob(own):
+        await _check_namespace(client, text, own, name)
     if own and namespace and own != namespace:
         warn_ignored(f"namespace={namespace!r}", f"the target {text!r} has its own")
     place = own or namespace or ("*" if labels and not name else default)
@@ -131,3 +135,15 @@ async def find_target(
     except StatusError as error:
         raise ValueError(f"the target {text!r}: {error}") from None
     return ObjectTarget(text, kind, place * kind.namespaced, name or "*", labels, selector)
+
+
+async def _check_namespace(client: Verbs, text: str, namespace: str, name: str) -> None:
+    """Warn if there is no such namespace, but a similar one, or one that is called as the name."""
+    with suppress(StatusError):
+        known = [each["metadata"]["name"] for each in (await client.list("namespaces"))["items"]]
+        meant = name if name in known else closest(namespace, known)
+        if meant and namespace not in known:
+            warn_caller(
+                f"the target {text!r} is kind/namespace/name, and there is no namespace "
+                f"{namespace!r}; did you mean {meant!r}?"
+            )

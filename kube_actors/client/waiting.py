@@ -165,7 +165,8 @@ async def wait_for(
     namespace: str | None = None,
 ) -> Object | None:
     """Wait until a target meets a condition, and return the object; see ``Client.wait_for``."""
-    timeout_s = seconds_of(timeout_s)
+    if timeout_s := seconds_of(timeout_s):
+        timeout_s = max(timeout_s, 0)
     given = (
         [condition]
         if isinstance(condition, str) or not isinstance(condition, Sequence)
@@ -175,7 +176,8 @@ async def wait_for(
     unmet.sort(key=lambda each: each.text != "create")
     waiting: _Waiting | None = None
     with suppress(TimeoutError), anyio.fail_after(timeout_s or None):
-        found = await find_target(client, target, namespace, client.namespace)
+        is_absent = unmet[0].text == "delete"
+        found = await find_target(client, target, namespace, client.namespace, is_absent=is_absent)
         waiting = _Waiting(client, found, unmet)
         if timeout_s != 0:
             return await waiting.run()

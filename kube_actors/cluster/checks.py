@@ -35,7 +35,7 @@ class _Check:
         self.on_failure: Callable[[Violation], None] = lambda violation: None
 
     async def wait(self, timeout_s: float | None, advice: str = "") -> None:
-        if timeout_s == 0:
+        if timeout_s is not None and timeout_s <= 0:
             with anyio.move_on_after(_FIRST_READ_S):
                 await self.mirror.changed()
         with anyio.move_on_after(timeout_s):
@@ -103,17 +103,22 @@ async def always(
 ) -> AsyncIterator[None]:
     """Check a condition while the block lasts; see ``Cluster.always``."""
     run, found = running(), list[Violation]()
-    check = _Check(run, "always", await _find(run, target, namespace), condition)
-    async with check.mirror.following() as scope:
+    check = _Check(run, "always", await _find(run, target, namespace, condition), condition)
+    try:
+        async with check.mirror.following() as scope:
 
-        def violated(violation: Violation) -> None:
-            found.append(violation)
-            scope.cancel()
+            def violated(violation: Violation) -> None:
+                found.append(violation)
+                scope.cancel()
 
-        check.on_failure = violated
-        await check.wait(start_timeout_s, ", so the block did not begin")
-        yield
-        await check.mirror.catch_up()
+            check.on_failure = violated
+            await check.wait(start_timeout_s, ", so the block did not begin")
+            yield
+            await check.mirror.catch_up()
+    except (Exception, anyio.get_cancelled_exc_class()):
+        if not found:  # Otherwise a caller that catches this would never hear of the violation.
+            raise
+        raise InvariantViolation(found[0])  # noqa: B904
     if found:
         raise InvariantViolation(found[0])
 
@@ -126,10 +131,13 @@ async def eventually(
     timeout_s: float | None,
 ) -> None:
     """Wait until a condition holds; see ``Cluster.eventually``."""
-    check = _Check(run, "eventually", await _find(run, target, namespace), condition)
+    check = _Check(run, "eventually", await _find(run, target, namespace, condition), condition)
     async with check.mirror.following():
         await check.wait(timeout_s)
 
 
-async def _find(run: RunningCluster, target: str, namespace: str | None) -> ObjectTarget:
-    return await find_target(run.client, target, namespace, "default")
+async def _find(
+    run: RunningCluster, target: str, namespace: str | None, condition: Condition
+) -> ObjectTarget:
+    is_absent = parse_condition(condition).text == "delete"
+    return await find_target(run.client, target, namespace, "default", is_absent=is_absent)

@@ -24,6 +24,7 @@ EVERYTHING = (b"/r", b"/s")
 """Objects and what is reserved for them; the store's own keys are elsewhere."""
 
 _LEASES = b"/registry/coordination.k8s.io/leases/"
+_DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 _PODS = b"/registry/core/pods/"
 
 REVERTS_MAX = 2
@@ -99,7 +100,12 @@ class Baseline:
             new = [kv for kv in new if kv.key not in heartbeats]
             if number >= REVERTS_MAX:
                 kept = {_metadata(kv).get("uid") for kv in there.values() if kv.key in self.values}
-                new = [kv for kv in _without_dependents(new, kept) if reverts[kv.key] < REVERTS_MAX]
+                new = [
+                    kv
+                    for kv in _without_dependents(new, kept)
+                    # No kept object's controller insists on what another object owns.
+                    if reverts[kv.key] < REVERTS_MAX or _metadata(kv).get("ownerReferences")
+                ]
             changed = [
                 key
                 for key, revision in self.revisions.items()
@@ -112,14 +118,22 @@ class Baseline:
             pods = [key for key in changed if key.startswith(_PODS)]
             await self._put(cluster.store, [key for key in changed if key not in pods])
             doomed = [kv for kv in new if kv.key not in self.values or kv.key in pods]
-            for generation in generations(doomed):
-                await self._write(cluster.store, [DeleteRange(kv.key) for kv in generation])
+            await self._delete(cluster.store, doomed)
             await _end_orphans(cluster)
             await self._put(cluster.store, pods)
             if not new and not changed:
                 return
             await _settle()
         raise NotRestored(f"{len(new) + len(changed)} objects change again and again")
+
+    async def _delete(self, store: Store, doomed: list[KeyValue]) -> None:
+        """Delete definitions last: their watches end with them, and would miss the deletions."""
+        definitions = [kv for kv in doomed if kv.key.startswith(_DEFINITIONS)]
+        for generation in generations(kv for kv in doomed if kv not in definitions):
+            await self._write(store, [DeleteRange(kv.key) for kv in generation])
+        if definitions:
+            await _settle()
+            await self._write(store, [DeleteRange(kv.key) for kv in definitions])
 
     async def _put(self, store: Store, keys: Iterable[bytes]) -> None:
         await self._write(store, [Put(key, self.values[key].value) for key in keys])

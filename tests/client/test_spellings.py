@@ -1,5 +1,7 @@
 """One spelling of a target and of a condition works in every wait and check."""
 
+from contextlib import suppress
+
 import anyio
 import pytest
 from hypothesis import given
@@ -134,6 +136,19 @@ async def test_always_outlasts_a_new_generation_but_not_a_false_condition(cluste
     with pytest.raises(InvariantViolation, match="Ready=False"):
         async with cluster.always("pod/shop/web-1", "Ready"):
             await cluster.faults.unready("pod/shop/web-1", for_s=5).wait()
+
+
+async def test_a_violation_is_raised_however_the_block_ends(cluster):
+    async def violate(ending):
+        async with cluster.always("pod/shop/web-1", "Ready"):
+            with anyio.CancelScope(shield=True):
+                await cluster.faults.unready("pod/shop/web-1", for_s=5).wait()
+            await ending()
+
+    with pytest.raises(InvariantViolation), anyio.move_on_after(3):
+        await violate(anyio.sleep_forever)
+    with pytest.raises(InvariantViolation), suppress(KeyError):
+        await violate({}.popitem)
 
 
 @pytest.mark.parametrize(

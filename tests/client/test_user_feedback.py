@@ -8,7 +8,7 @@ import pytest
 from kube_actors import BlockingCluster, Cluster
 from kube_actors.api import UnknownKind
 from kube_actors.client import WatchEvent
-from kube_actors.plugins import crd_of
+from kube_actors.plugins import CustomController, Result, crd_of
 from tests.core_api import CONFIG_MAP, Widget
 
 pytestmark = pytest.mark.anyio
@@ -73,3 +73,16 @@ def test_an_outcome_of_pytest_in_a_condition_leaves_a_blocking_cluster_running()
         with pytest.raises(pytest.fail.Exception), cluster.always("namespaces", gives_up):
             pass
         assert cluster.items("namespaces")
+
+
+def test_a_reset_leaves_no_child_of_a_deleted_kind():
+    def reconcile(widget, context):
+        return Result(children=[CONFIG_MAP])
+
+    controller = CustomController("widgets", "widgets", reconcile, owns=["configmaps"])
+    with BlockingCluster(1, 0, listen=None, controllers=[controller]) as cluster:
+        cluster.keep()
+        cluster.apply([crd_of(Widget), WIDGET])
+        cluster.wait_for("cm/a", "create")
+        cluster.reset()
+        assert cluster.wait_for("cm/a", "delete", timeout_s=0) is None

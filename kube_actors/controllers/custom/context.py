@@ -1,6 +1,6 @@
 """The arguments and the result of a user's reconcile function."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Literal, TypeVar, overload
 from zlib import crc32
 
@@ -46,6 +46,10 @@ class Result:
     requeue_after_s: float | None = None
 
     def __attrs_post_init__(self) -> None:
+        children: object = self.children
+        if isinstance(children, Iterator):
+            # An iterator that was read before would have no children, and they would be deleted.
+            object.__setattr__(self, "children", list(children))
         after_s: object = self.requeue_after_s
         if after_s is not None and not (isinstance(after_s, int | float) and after_s >= 0):
             raise ValueError(
@@ -120,15 +124,15 @@ class Context:
         self._owned = {key: self._children(key) for key in watched} if in_thread else None
 
     @overload
-    def get(self, kind: str, name: str, namespace: str | None = None) -> Object | None: ...
+    def get(self, kind: str, name: str | None, namespace: str | None = None) -> Object | None: ...
     @overload
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T | None: ...
+    def get(self, kind: type[T], name: str | None, namespace: str | None = None) -> T | None: ...
     @checked
-    def get(self, kind: str | type, name: str, namespace: str | None = None) -> Any:
+    def get(self, kind: str | type, name: str | None, namespace: str | None = None) -> Any:
         """Return one cached object, or None. ``namespace`` defaults to the reconciled object's."""
         key = self._find(kind)
         namespace = (namespace or self.namespace) if self._watched[key].namespaced else ""
-        record = self._view.get(key, namespace, name)
+        record = self._view.get(key, namespace, name or "")
         return record and self._decoded(kind, record)
 
     @overload

@@ -14,6 +14,7 @@ from kube_actors._base.callbacks import takes
 from kube_actors._base.near_miss import did_you_mean
 
 _FUNCTION: Final[object] = Callable
+_ASYNC: Final = ": write it with `def`, not `async def`"
 _WORDS: Final[Mapping[object, str]] = {
     str: "a string",
     bytes: "bytes",
@@ -75,10 +76,14 @@ def _fit(value: Any, annotation: Any) -> Fit:
     if origin in (int, float):
         return _number_fit(value, origin)
     if origin is _FUNCTION:
-        return _if(callable(value) and not _function_problem(value, annotation))
+        problem = _function_problem(value, annotation) if callable(value) else _ASYNC
+        # A decorator can hide how many arguments a function takes.
+        return {"": Fit.YES, _ASYNC: Fit.NO}.get(problem, Fit.DOUBTFUL)
     if issubclass(origin, Mapping) and parameters:
-        is_mapping = isinstance(value, Mapping)
-        return _items_fit(value.values(), parameters[1]) if is_mapping else Fit.NO
+        if isinstance(value, Mapping):
+            return _items_fit(value.values(), parameters[1])
+        is_pairs = isinstance(value, Iterable) and not isinstance(value, str | bytes)
+        return Fit.DOUBTFUL if is_pairs and parameters[1] is not Any else Fit.NO
     if _is_collection(annotation):
         if isinstance(value, list | tuple | set):
             return _items_fit(value, parameters[0])
@@ -132,7 +137,7 @@ def _function_problem(function: Any, annotation: Any) -> str:
         for each in alternatives(result)
     )
     if inspect.iscoroutinefunction(function) and not may_await:
-        return ": write it with `def`, not `async def`"
+        return _ASYNC
     is_counted = isinstance(parameters, list) and all(
         isinstance(each, type | TypeVar | UnionType) or get_args(each) for each in parameters
     )
