@@ -6,7 +6,7 @@ transactions, so that no controller recreates an object.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import anyio
@@ -129,7 +129,7 @@ class Baseline:
     async def _delete(self, store: Store, doomed: list[KeyValue]) -> None:
         """Delete definitions last: their watches end with them, and would miss the deletions."""
         definitions = [kv for kv in doomed if kv.key.startswith(_DEFINITIONS)]
-        for generation in generations(kv for kv in doomed if kv not in definitions):
+        for generation in generations([kv for kv in doomed if kv not in definitions]):
             await self._write(store, [DeleteRange(kv.key) for kv in generation])
         if definitions:
             await _settle()
@@ -208,7 +208,7 @@ def _without_dependents(kvs: list[KeyValue], owners: set[str | None]) -> Iterato
                 yield kv
 
 
-def generations(kvs: Iterable[KeyValue]) -> list[list[KeyValue]]:
+def generations(kvs: Sequence[KeyValue]) -> list[list[KeyValue]]:
     """Group stored objects by their depth in the ownerReferences tree, owners first."""
     owners: dict[str, list[str]] = {}
     uids: dict[bytes, str] = {}
