@@ -113,6 +113,7 @@ class Gap(Enum):
     """A reason for which a search without findings is no pass."""
 
     NO_FAULT = auto()
+    NO_SCENARIO = auto()
     NOTHING_COMPARED = auto()
     OUT_OF_TIME = auto()
 

@@ -37,6 +37,7 @@ _LISTED_MAX = 4
 _GAPS = {
     Gap.NO_FAULT: "no fault was injected (to test without faults, give --runs 0)",
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
+    Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
     Gap.NOTHING_COMPARED: "all that the operator wrote is exempted (give --expect to check it)",
 }
 _AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")

@@ -10,7 +10,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
-from kube_actors.operators.judge import Mask, index_of_cause
+from kube_actors.operators.judge import Gap, Mask, index_of_cause
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -207,6 +207,8 @@ class _Campaign:
             wanted_faults = self._with_faults and self._limits.runs_max > 0
             timed_out = self._limits.reached is Limit.TIME
             note_gap(self._verdict, self._test, wanted_faults=wanted_faults, timed_out=timed_out)
+            if not (self._verdict.gap or self._passed):
+                self._verdict.gap = Gap.NO_SCENARIO
 
     def replay(self, scenario: Scenario, points: Sequence[str | InjectionPoint]) -> None:
         """Run one scenario with the given faults."""

@@ -234,3 +234,9 @@ def test_an_example_needs_a_custom_resource() -> None:
     example = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
     with pytest.raises(InvalidTest, match="example: it has no custom resource"):
         list_scenarios(widgets(example=example, without="progress"))
+
+
+def test_time_that_ends_before_the_first_scenario_is_no_pass() -> None:
+    verdict = search_scenarios(widgets(), with_faults=False, time_s=0)
+    assert not verdict.passed
+    assert "proves nothing: no scenario was run" in verdict.headline
