@@ -228,6 +228,15 @@ def test_an_image_without_a_name_goes_with_its_last_pod(site: Site, tmp_path: Pa
     site.comes(place.exists, False)
 
 
+@pytest.mark.parametrize("mode", ["runc loopback", "crun loopback"], scope="module")
+def test_an_images_volume_hides_what_a_mount_above_it_has(site: Site, tmp_path: Path) -> None:
+    files = layout("db:1", busybox(), tar(("v/data/own", b"")), Volumes={"/v/data": {}})
+    load(ImageStore(), saved(tmp_path / "archive", files))
+    container = "image: 'db:1', volumeMounts: [{name: v, mountPath: /v}]"
+    script = "touch /v/data/new; ls /v/data"
+    assert site.says(script, container, "volumes: [{name: v, emptyDir: {}}]") == "new own"
+
+
 def test_no_pull_waits_behind_that_of_a_pod_that_is_gone(site: Site, registry: Any) -> None:
     def mounting(name: str, port: int) -> None:
         volume = f"{{name: v, image: {{reference: '127.0.0.1:{port}/x:1'}}}}"

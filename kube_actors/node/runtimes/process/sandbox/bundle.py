@@ -191,8 +191,8 @@ class BundleSandbox:
             for number, (path, each) in enumerate(self._volumes.mounts.items())
         )
         declared = (
-            (path, "bind", f"{self._directory}/rootfs{inside}", "bind")
-            for path, inside in self._declared.items()
+            (path, "bind", f"{self._directory}/declared/{number}", "bind")
+            for number, path in enumerate(self._declared)
         )
         by_depth = sorted((*declared, *volumes), key=lambda mount: mount[0].count("/"))
         alone = self._pod.is_alone(self._config)

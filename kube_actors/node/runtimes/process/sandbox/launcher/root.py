@@ -123,6 +123,9 @@ def mount_bundle(order: dict[str, Any]) -> None:
     _mount_image(order["image"], root, order["volumes"])
     if order["owners"]:
         _give_directories(root, order["owners"])
+    # Outside the root, where no mount of the pod can cover them before they are bound.
+    for number, path in enumerate(order["volumes"]):
+        _attach(clone_tree(root + path), f"{bundle}/declared/{number}")
     # The node manages cgroups itself, since a killed OCI runtime would leak them. Hide the v2
     # hierarchy, because crun rejects a machine that has both versions.
     if os.path.ismount("/sys/fs/cgroup/unified"):
