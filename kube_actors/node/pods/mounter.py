@@ -117,8 +117,11 @@ class VolumeMounter:
             else:
                 empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
+        # Before the sandbox, these can only be left from before the node's restart.
+        is_new = self._config.runtime.sandbox(entry.uid) is None
+        lost = [*wanted, *(each.place for each in self.in_memory(entry, pod))] if is_new else []
         if wanted or empty:
-            await run_in_thread(_write, wanted, empty, group, self._for_owner)
+            await run_in_thread(_write, wanted, empty, lost, group, self._for_owner)
 
     async def require_sources(self, entry: PodEntry, pod: Object) -> None:
         """Check that the ConfigMaps, Secrets and keys of a simulated pod's volumes exist.
@@ -282,8 +285,14 @@ class VolumeMounter:
 
 
 def _write(
-    wanted: Mapping[Path, Mapping[str, File]], empty: list[Path], group: int | None, for_owner: int
+    wanted: Mapping[Path, Mapping[str, File]],
+    empty: list[Path],
+    lost: list[Path],
+    group: int | None,
+    for_owner: int,
 ) -> None:
+    for place in filter(Path.exists, lost):
+        remove_tree(place)
     for place in (*empty, *wanted):
         make_volume(place, group)
     shared = 0 if group is None else 0o440

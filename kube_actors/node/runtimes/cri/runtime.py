@@ -32,7 +32,7 @@ from kube_actors.node.runtimes.cri.relister import RELIST_S, Relister
 from kube_actors.node.runtimes.cri.session import CommandSession, PortSession, streamed
 from kube_actors.node.runtimes.cri.status import read_problems, uses_systemd
 from kube_actors.node.runtimes.pod_table import BaseRuntime
-from kube_actors.node.runtimes.process import Volumes, read_log
+from kube_actors.node.runtimes.process import Volumes, clear_pod_files, read_log
 from kube_actors.node.runtimes.protocol import (
     ContainerState,
     ImageState,
@@ -41,7 +41,7 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
-from kube_actors.serialization import make_private_directory, remove_tree
+from kube_actors.serialization import make_private_directory
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0
@@ -78,8 +78,7 @@ class CriRuntime(BaseRuntime[CriPod]):
         """Create the runtime, setting ``outage`` if the engine is down. Raises OSError."""
         runtime = cls(root_dir, Engine(socket))
         await runtime._check()
-        remove_tree(root_dir / "pods")
-        make_private_directory(root_dir / "pods")
+        clear_pod_files(root_dir, ("volumes",))
         return runtime
 
     async def _check(self) -> bool:
@@ -121,7 +120,8 @@ class CriRuntime(BaseRuntime[CriPod]):
             with suppress(EngineError):
                 await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
             tasks.cancel_scope.cancel()
-        remove_tree(self.root_dir / "pods")
+        with suppress(OSError):
+            clear_pod_files(self.root_dir, ("volumes",))
 
     def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
         """Return the statuses of the pod's container instances, as of the last poll of the

@@ -11,6 +11,7 @@ from kube_actors._base.lazy import lazy_exports
 if TYPE_CHECKING:
     from kube_actors.node.runtimes.process.disks import disks_unavailable
     from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
+    from kube_actors.node.runtimes.process.leftovers import clear_pod_files
     from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
     from kube_actors.node.runtimes.process.sandbox import (
@@ -34,6 +35,7 @@ else:
                 "behind_shell",
                 "group_members",
             ],
+            "kube_actors.node.runtimes.process.leftovers": ["clear_pod_files"],
             "kube_actors.node.runtimes.process.log_files": [
                 "FILE_BYTES_MAX",
                 "last_words",
@@ -65,6 +67,7 @@ __all__ = [
     "ProcessRuntime",
     "Volumes",
     "behind_shell",
+    "clear_pod_files",
     "cpu_waits",
     "disks_unavailable",
     "group_members",

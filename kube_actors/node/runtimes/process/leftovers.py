@@ -1,6 +1,7 @@
 """Kills orphaned processes left by a killed node or by containers sharing a PID namespace."""
 
 import signal
+from collections.abc import Collection
 from pathlib import Path
 
 import anyio
@@ -16,7 +17,7 @@ LOOK_S = 0.25
 def clear_leftovers(root_dir: Path) -> None:
     """Kill the processes that a previous runtime left in ``root_dir``, and delete their files.
 
-    Logs stay, for as long as their pods exist.
+    Logs and volumes stay, for as long as their pods exist.
 
     PIDs are reused, so a PID file counts only if the process's start time matches. The directory's
     inode must match too: in a copied directory, the processes belong to the original.
@@ -27,14 +28,27 @@ def clear_leftovers(root_dir: Path) -> None:
         is_original = words[2:] in ([], [str(pid_file.parent.stat().st_ino)])
         if len(words) >= 2 and is_original and words[1] == str(start_ticks(int(words[0]))):
             signal_group(int(words[0]), signal.SIGKILL)
-    for pod in list(pods.glob("*")):
-        has_logs = not pod.is_symlink() and (pod / "logs").is_dir()
-        for part in set(pod.iterdir()) - {pod / "logs"} if has_logs else (pod,):
-            if part.is_symlink() or not part.is_dir():
-                part.unlink()
-            else:
+    clear_pod_files(root_dir, ("logs", "volumes"))
+
+
+def clear_pod_files(root_dir: Path, kept: Collection[str]) -> None:
+    """Delete the files of a node's pods, except each pod's directories that are named in ``kept``.
+
+    The kubelet deletes those of pods that are gone, and renews the volumes that live in memory.
+    """
+    for pod in list(root_dir.glob("pods/*")):
+        parts = set(pod.iterdir()) if _is_directory(pod) else set()
+        staying = {part for part in parts if part.name in kept and _is_directory(part)}
+        for part in parts - staying if staying else (pod,):
+            if _is_directory(part):
                 remove_tree(part)
-    make_private_directory(pods)
+            else:
+                part.unlink()
+    make_private_directory(root_dir / "pods")
+
+
+def _is_directory(path: Path) -> bool:
+    return path.is_dir() and not path.is_symlink()
 
 
 class Stragglers:
