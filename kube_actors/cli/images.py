@@ -45,13 +45,13 @@ def list_images() -> None:
 @images.command()
 @click.argument("name")
 def remove(name: str) -> None:
-    """Remove the image NAME; files that a pod still uses are deleted later."""
+    """Remove the image with this NAME or ID; files that a pod still uses are deleted later."""
     from kube_actors.node.images import ImageStore
 
     try:
-        ImageStore().remove(name)
+        removed = ImageStore().remove(name)
     except FileNotFoundError:
         raise click.ClickException(f"{name}: there is no such image: see `images list`") from None
     except OSError as error:
         raise click.ClickException(f"{name}: {error.strerror}") from None
-    echo(f"removed {name}")
+    echo(*(f"removed {each}" for each in removed))

@@ -41,6 +41,11 @@ def test_the_entry_comes_only_from_a_dockerfile_of_that_image(
     assert parse_images(yaml.safe_load(line), tmp_path)[image].entrypoint[0] == program
 
 
+def test_a_full_disk_gets_no_advice_about_the_catalogue():
+    failure = Failure("app:1", "n/p", "c", "ErrImagePull", "[Errno 28] No space left on device")
+    assert len(list(notice(failure, None, has_catalogue=True))) == 1
+
+
 @pytest.mark.system
 def test_up_names_an_image_once_and_while_it_runs(tmp_path):
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: %s}, spec: {containers: [%s]}}"

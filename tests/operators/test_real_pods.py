@@ -181,12 +181,14 @@ def test_what_real_pods_cannot_have_is_rejected(pace: int, options: Any, message
 @pytest.mark.skipif(os.name != "posix", reason="the image store needs POSIX")
 def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
     test = OperatorTest(Command("true", skip_idle=False))
-    test.image_policy = ImagePolicy(fetched=frozenset({"site:1"}))
     store_image(project, tar(("version", b"1")))
-    before, (image_id,) = fingerprint(test, ()), ImageStore().names().values()
+    (image_id,) = ImageStore().names().values()
+    test.image_policy = ImagePolicy(fetched=(("site:1", image_id),))
+    before = fingerprint(test, ())
     Cache(project / "cache").save("slot", Record(0, images={"site:1": image_id}))
     assert Cache(project / "cache").load("slot")
     store_image(project, tar(("version", b"2")))
+    test.image_policy = ImagePolicy(fetched=(("site:1", *ImageStore().names().values()),))
     assert fingerprint(test, ()) != before
     assert Cache(project / "cache").load("slot") is None
 

@@ -1,12 +1,15 @@
 """Fetches the real images of manifests before a test's clock starts."""
 
 from base64 import b64encode
-from collections.abc import Mapping, Sequence
-from contextlib import closing
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
 from typing import Final
+
+import click
 
 from kube_actors.api import Object
 from kube_actors.api import names as spelling
+from kube_actors.cli.image_notices import is_disk_full
 from kube_actors.cli.output import echo
 from kube_actors.cli.pod_programs.usage import containers_in, field_at, objects_at, template_of
 from kube_actors.cli.progress import ProgressBar
@@ -17,60 +20,99 @@ from kube_actors.node.images import (
     Fetch,
     ImagePolicy,
     ImageStore,
+    StoredImage,
     logins_for,
     owned_root,
     split_name,
 )
 
 _MEGABYTE: Final = 10**6
+_BY_EAGERNESS: Final = ("Never", "IfNotPresent", "Always")
 
 
 def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> ImagePolicy:
     """Bring each image without a catalogue entry into the store, and say where it came from.
 
-    Returns the policy with which nodes use them. Raises ValueError.
+    Returns the policy with which nodes use them. The images stay until the command ends, even if
+    they lose their names. Raises ValueError.
     """
-    catalogue = Catalogue().with_images(dict.fromkeys(entries, ()))
-    is_moving: dict[str, bool] = {}
-    for _, container in containers_in(objects):
-        name, policy = container["image"], container.get("imagePullPolicy")
-        if spelling.is_image(name) and not catalogue.key_for(name, stock=False):
-            is_latest = policy is None and split_name(name)[1] == "latest"
-            is_moving[name] = is_moving.get(name, False) or policy == "Always" or is_latest
     store, secrets = ImageStore(), _pull_secrets(objects)
-    doubts = []
-    for name, moves in is_moving.items():
-        try:
-            origin, doubt = _fetch(store, name, logins_for(name, secrets), is_moving=moves)
-        except BadImage as error:
-            advice = "build it, log in to its registry, or give it an entry in --images"
-            raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
-        if doubt:
-            doubts.append((name, doubt))
-            origin += f"; it may be outdated: {doubt}"
-        echo(f"image {name}: {origin}", err=True)
-    fetched = frozenset(is_moving)
-    return ImagePolicy(is_local=True, fetched=fetched, entries_win=True, doubts=tuple(doubts))
+    fetched, doubts = [], []
+    with ExitStack() as held:
+        held.callback(_collect, store)
+        for name, policies in _policies(objects, entries).items():
+            try:
+                image, origin, doubt = _fetch(store, name, logins_for(name, secrets), policies)
+                held.enter_context(closing(image))
+                if has_subordinate_ids():
+                    owned_root(image)
+            except BadImage as error:
+                advice = _advice(str(error), policies)
+                raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
+            fetched.append((name, image.id))
+            origin += f" ({image.id.removeprefix('sha256:')[:12]})"
+            if doubt:
+                doubts.append((name, doubt))
+                origin += f"; it may be outdated: {doubt}"
+            echo(f"image {name}: {origin}", err=True)
+        if context := click.get_current_context(silent=True):
+            context.with_resource(held.pop_all())
+    return ImagePolicy(True, tuple(fetched), entries_win=True, doubts=tuple(doubts))
+
+
+def _policies(objects: Sequence[Object], entries: Mapping[str, object]) -> dict[str, set[str]]:
+    """Return for each image the pull policies of the pods: the most eager one within each pod."""
+    catalogue = Catalogue().with_images(dict.fromkeys(entries, ()))
+
+    def uses(obj: Object) -> Iterator[tuple[object, object]]:
+        for _, container in containers_in([obj]):
+            if not catalogue.key_for(container["image"], stock=False):
+                yield container["image"], container.get("imagePullPolicy")
+        for volume in objects_at(field_at(template_of(obj), "spec"), "volumes"):
+            source = field_at(volume, "image")
+            yield source.get("reference"), source.get("pullPolicy")
+
+    found: dict[str, set[str]] = {}
+    for obj in objects:
+        own: dict[str, list[str]] = {}
+        for name, given in uses(obj):
+            if isinstance(name, str) and spelling.is_image(name):
+                default = "Always" if split_name(name)[1] == "latest" else "IfNotPresent"
+                own.setdefault(name, []).append(str(given) if given in _BY_EAGERNESS else default)
+        for name, policies in own.items():
+            found.setdefault(name, set()).add(max(policies, key=_BY_EAGERNESS.index))
+    return found
 
 
 def _fetch(
-    store: ImageStore, name: str, logins: Sequence[str], *, is_moving: bool
-) -> tuple[str, str]:
-    """Return where an image came from, and why an engine may have a newer one."""
+    store: ImageStore, name: str, logins: Sequence[str], policies: set[str]
+) -> tuple[StoredImage, str, str]:
+    """Return an open image, where it came from, and why an engine may have a newer one."""
     with ProgressBar(0, f"MB of {name}") as bar:
 
         def meter(done: int, total: int) -> None:
             bar.total = total // _MEGABYTE
             bar.update(done // _MEGABYTE)
 
-        fetch = Fetch(store, name, meter=meter)
-        origin = fetch.from_anywhere(logins, is_moving=is_moving)
-        if (image := store.open(name)) is None:
-            raise BadImage("it was removed meanwhile")
-        with closing(image):
-            if has_subordinate_ids():
-                owned_root(image)
-    return f"{origin} ({image.id.removeprefix('sha256:')[:12]})", fetch.doubt
+        fetch, policy = Fetch(store, name, meter=meter), max(policies, key=_BY_EAGERNESS.index)
+        if "Never" in policies and policy != "Never":
+            fetch.from_anywhere("Never")  # Another pod's pull may well be on another node.
+        origin = fetch.from_anywhere(policy, logins)
+    if (image := store.open(name)) is None:
+        raise BadImage("it was removed meanwhile")
+    return image, origin, fetch.doubt
+
+
+def _advice(error: str, policies: set[str]) -> str:
+    if is_disk_full(error):
+        return "make room, or set KUBE_ACTORS_IMAGES to a directory on another disk"
+    middle = "load it" if "Never" in policies else "log in to its registry"
+    return f"build it, {middle}, or give it an entry in --images"
+
+
+def _collect(store: ImageStore) -> None:
+    with suppress(OSError):
+        store.collect()
 
 
 def _pull_secrets(objects: Sequence[Object]) -> list[Object]:

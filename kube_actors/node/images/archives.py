@@ -21,7 +21,8 @@ from kube_actors.node.images.catalogue import full_name
 from kube_actors.node.images.layers import BadImage, within
 from kube_actors.node.images.manifests import candidates, digest_in, read_document, take
 from kube_actors.node.images.platforms import ARCHITECTURE
-from kube_actors.node.images.store import ImageStore, inflating, refusing
+from kube_actors.node.images.resolution import Origin
+from kube_actors.node.images.store import LOADED, ImageStore, inflating, refusing
 
 _NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 _DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {b"BZh": bz2.open, b"\xfd7z": lzma.open}
@@ -41,7 +42,7 @@ def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[st
         if isinstance(source, Path) and source.is_dir():
             root = source
             parts = _Parts(lambda p: within(root, p).exists(), lambda p: within(root, p).open("rb"))
-            return _load(store, parts, name, "")
+            return _load(store, parts, name, LOADED)
         stream: Any = stack.enter_context(source.open("rb")) if isinstance(source, Path) else source
         stream = stream if hasattr(stream, "peek") else BufferedReader(stream)
         if not (magic := stream.peek(3)[:3]):
@@ -58,8 +59,8 @@ def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[st
         return load_tar(store, plain, name)
 
 
-def load_tar(store: ImageStore, file: IO[bytes], name: str, source_id: str = "") -> list[str]:
-    """Load an uncompressed archive. With ``source_id``, it is a copy that can be made again."""
+def load_tar(store: ImageStore, file: IO[bytes], name: str, origin: Origin = LOADED) -> list[str]:
+    """Load an uncompressed archive."""
     try:
         archive = tarfile.open(fileobj=file, mode="r:")  # noqa: SIM115
     except tarfile.ReadError:
@@ -67,7 +68,7 @@ def load_tar(store: ImageStore, file: IO[bytes], name: str, source_id: str = "")
     with archive:
         members = {os.path.normpath(each.name).lstrip("/"): each for each in archive}
         parts = _Parts(members.__contains__, lambda path: archive.extractfile(members[path]))
-        return _load(store, parts, name, source_id)
+        return _load(store, parts, name, origin)
 
 
 class _Parts:
@@ -88,8 +89,8 @@ class _Parts:
         return read_document(self.fetch, "", name)
 
 
-def _load(store: ImageStore, parts: _Parts, name: str, source_id: str) -> list[str]:
-    add = partial(take, store, pulled=bool(source_id), source_id=source_id)
+def _load(store: ImageStore, parts: _Parts, name: str, origin: Origin) -> list[str]:
+    add = partial(take, store, origin=origin)
     listing = orjson.loads(parts.read("manifest.json")) if parts.has("manifest.json") else None
     if isinstance(listing, dict):  # The directories of Skopeo and Podman have one manifest.
         document = parts.read("manifest.json")
@@ -109,7 +110,7 @@ def _load(store: ImageStore, parts: _Parts, name: str, source_id: str) -> list[s
             loaded += (names := _names([name] if name else each.get("RepoTags") or ()))
             layers = [partial(parts.fetch, "", layer) for layer in each["Layers"]]
             config = parts.read(each["Config"])
-            store.add(names, config, layers, pulled=bool(source_id), manifest_digest=source_id)
+            store.add(names, config, layers, origin=origin)
         return loaded
     if not parts.has("index.json"):
         raise BadImage(_NO_IMAGE)

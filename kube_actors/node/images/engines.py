@@ -6,13 +6,14 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import cache
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import orjson
 
 from kube_actors.host import as_namespace_root, has_other_ids
 from kube_actors.node.images.archives import load_tar
 from kube_actors.node.images.platforms import rank
+from kube_actors.node.images.resolution import LocalImage, Origin
 from kube_actors.node.images.spellings import spellings
 from kube_actors.node.images.store import ImageStore, Meter, refusing, sha256_digest
 from kube_actors.node.images.user_tools import ToolFailed, run_tool, tool_output
@@ -24,19 +25,6 @@ _NO_NAMESPACE: Final = re.compile(
     r"new[ug]idmap|/(containers|libpod)\b.*(permission denied|operation not permitted)"
 )
 """Podman cannot make its user namespace, or takes itself for root in somebody else's."""
-
-
-class LocalImage(NamedTuple):
-    """An image of a container engine. ``changed_s`` is when it was built or got its tag.
-
-    ``wrapper`` has the words before the engine's command with which it has answered.
-    """
-
-    engine: str
-    id: str
-    changed_s: float
-    size_bytes: int
-    wrapper: Sequence[str] = ()
 
 
 def has_engine() -> bool:
@@ -56,7 +44,7 @@ def wake_podman() -> None:
 
 
 def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
-    """Return the newest image with any spelling of this name in any engine; ``report`` errors."""
+    """Return the engines' image of this name, the newer of two. ``report`` errors and rivals."""
     found = []
     for engine in filter(shutil.which, _ENGINES):
         try:
@@ -65,18 +53,36 @@ def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
             report(str(error))
         except (ValueError, LookupError, TypeError, AttributeError):
             report(f"`{engine} image inspect` did not describe an image")
-    return max(found, key=lambda image: image.changed_s, default=None)
+    newest = max(found, key=lambda image: image.changed_s, default=None)
+    # Dates prove little: Podman notes none for a new tag, and reproducible builds have fixed ones.
+    for other in found:
+        if newest and other.id != newest.id:
+            report(f"{other.engine} has another image of that name")
+    return newest
 
 
 def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[LocalImage]:
     try:
-        answers, wrapper = _inspect(engine, name, ()), []
+        answers, wrapper = _inspect(engine, spellings(name), ()), []
     except ToolFailed as error:
         if not (_NO_NAMESPACE.search(str(error)) and (wrapper := _podman_namespace())):
             raise
-        answers = _inspect(engine, name, wrapper)
-    matches = (image for said in answers for image in _matching(engine, name, said, report))
-    return [image._replace(wrapper=wrapper) for image in matches]
+        answers = _inspect(engine, spellings(name), wrapper)
+    found = {
+        reference: image._replace(wrapper=wrapper)
+        for reference, said in answers.items()
+        for image in _matching(engine, name, said, report)
+    }
+    if len({image.id for image in found.values()}) < 2:
+        return list(found.values())[:1]
+    # Take the one that the engine would run, and tell of a local build that loses to it.
+    meant = [_id_in(said) for said in _inspect(engine, [name], wrapper).values()]
+    builds = {each: image for each, image in found.items() if each.startswith("localhost/")}
+    chosen = max((*builds.values(), *found.values()), key=lambda image: image.id in meant)
+    for reference, image in builds.items():
+        if image.id != chosen.id:
+            report(f"{engine} has another image as {reference}")
+    return [chosen]
 
 
 def _podman_namespace() -> list[str]:
@@ -87,18 +93,21 @@ def _podman_namespace() -> list[str]:
     return [*root.words, "env", "_CONTAINERS_USERNS_CONFIGURED=done", *ids]
 
 
-def _inspect(engine: str, name: str, wrapper: Sequence[str]) -> list[Any]:
-    """Ask for each full name: Podman would answer a short one with any one of its images."""
+def _inspect(engine: str, references: Sequence[str], wrapper: Sequence[str]) -> dict[str, Any]:
+    """Return the engine's description of each reference that it knows."""
     answers = {}
-    for reference in spellings(name):
+    for reference in references:
         try:
             command = [engine, "image", "inspect", "--", reference]
-            said = orjson.loads(tool_output(command, _INSPECT_S, wrapper=wrapper))[0]
-            answers[said["Id"]] = said
+            answers[reference] = orjson.loads(tool_output(command, _INSPECT_S, wrapper=wrapper))[0]
         except ToolFailed as error:
             if not _ABSENT.search(str(error)):
                 raise
-    return list(answers.values())
+    return answers
+
+
+def _id_in(said: Mapping[str, Any]) -> str:
+    return sha256_digest("sha256:" + said["Id"].removeprefix("sha256:"))
 
 
 def _matching(
@@ -114,8 +123,7 @@ def _matching(
         report(f"{engine} has it only for {platform['os']}/{platform['architecture']}")
         return []
     times = (said.get("Created"), (said.get("Metadata") or {}).get("LastTagTime"))
-    identity = sha256_digest("sha256:" + said["Id"].removeprefix("sha256:"))
-    return [LocalImage(engine, identity, max(map(_seconds, times)), said.get("Size") or 0)]
+    return [LocalImage(engine, _id_in(said), max(map(_seconds, times)), said.get("Size") or 0)]
 
 
 def _seconds(text: object) -> float:
@@ -136,4 +144,4 @@ def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) ->
         command = [image.engine, "save", image.id.removeprefix("sha256:")]
         run_tool(command, _SAVE_S, write, wrapper=image.wrapper)
         archive.seek(0)
-        load_tar(store, archive, name, source_id=image.id)
+        load_tar(store, archive, name, Origin("engine", is_private=True, engine_id=image.id))

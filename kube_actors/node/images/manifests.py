@@ -10,6 +10,7 @@ import orjson
 
 from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.platforms import ARCHITECTURE, rank
+from kube_actors.node.images.resolution import Origin
 from kube_actors.node.images.store import ImageStore, Meter, sha256_digest
 
 Fetch = Callable[[str, str], AbstractContextManager[IO[bytes]]]
@@ -38,14 +39,13 @@ def take(
     reference: str,
     fetch: Fetch,
     *,
-    pulled: bool = False,
-    source_id: str = "",
+    origin: Origin,
     meter: Meter | None = None,
 ) -> None:
     """Fetch the image that a tag or digest refers to, and add it to ``store`` under ``names``.
 
     From a multi-platform index, the image for this machine is chosen. ``fetch`` is a function that
-    opens a manifest or blob. ``source_id`` is noted in place of the manifest's digest.
+    opens a manifest or blob.
     """
     document = read_document(fetch, "manifests", reference)
     manifest = orjson.loads(document)
@@ -63,8 +63,7 @@ def take(
         if meter:
             meter(sum(sizes[:layer]) + min(read_bytes, sizes[layer]), sum(sizes))
 
-    digest = source_id or _digest_of(document)
-    store.add(names, config, layers, pulled=pulled, manifest_digest=digest, note=note)
+    store.add(names, config, layers, origin=origin, manifest_digest=_digest_of(document), note=note)
 
 
 def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:

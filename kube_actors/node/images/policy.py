@@ -12,13 +12,13 @@ class ImagePolicy:
 
     Attributes:
         is_local: Pods get the images of the user's Docker or Podman, and that user's logins.
-        fetched: The images that were fetched before the start. No pull policy fetches them again.
+        fetched: The names that were fetched before the start, each with the ID that it keeps.
         entries_win: A catalogue entry stands for its image even if that is stored, or a container
             has a command.
         doubts: Those of ``fetched`` of which an engine may have a newer one, each with the reason.
     """
 
     is_local: bool = False
-    fetched: frozenset[str] = frozenset()
+    fetched: tuple[tuple[str, str], ...] = ()
     entries_win: bool = False
     doubts: tuple[tuple[str, str], ...] = ()

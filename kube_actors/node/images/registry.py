@@ -20,6 +20,7 @@ from kube_actors.node.images.catalogue import HUB, full_name, repository_of, spl
 from kube_actors.node.images.challenges import parse_challenges
 from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.manifests import MEDIA_TYPES, take
+from kube_actors.node.images.resolution import Origin
 from kube_actors.node.images.store import ImageStore, Meter, refusing
 from kube_actors.node.images.transport import Transport, Unreachable, basic, is_loopback
 
@@ -48,20 +49,24 @@ def pull(
     logins: Sequence[str],
     given_up: threading.Event,
     meter: Meter | None = None,
+    *,
+    is_private: bool = False,
 ) -> None:
     """Pull an image from its registry, trying each login and then anonymous access.
 
     An image that has not changed costs one HEAD request. Raises BadImage.
     """
     reference = split_name(full_name(name))[1]
-    transport, errors = Transport(), []
+    transport, errors, origin = Transport(), [], Origin("registry", is_private)
     with refusing():
         for login in (*logins, ""):
             repository = _Repository(transport, name, login, given_up)
             try:
-                known = store.manifest_digests(name)
+                entry, known = store.lookup(name), store.manifest_digests(name)
                 if not known or repository.digest_of(reference) not in known:
-                    take(store, (name,), reference, repository.fetch, pulled=True, meter=meter)
+                    take(store, (name,), reference, repository.fetch, origin=origin, meter=meter)
+                elif entry and entry.origin.source != "load":
+                    store.amend(entry, origin)
                 return
             except _Rejected as error:
                 errors.append(str(error))

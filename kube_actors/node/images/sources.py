@@ -2,13 +2,16 @@
 
 import threading
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import suppress
+
+from attrs import evolve
 
 from kube_actors.node.images.catalogue import repository_of
 from kube_actors.node.images.docker_login import own_logins
 from kube_actors.node.images.engines import copy_local, find_local
 from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.registry import pull
+from kube_actors.node.images.resolution import LocalImage, Named, Step, resolve
 from kube_actors.node.images.store import ImageStore, Meter
 
 
@@ -25,32 +28,39 @@ class Fetch:
         self._store, self._name, self._meter = store, name, meter
         self._given_up = given_up or threading.Event()
         self.problems: list[str] = []
-        """Why an engine or a login could not be used."""
+        """Why an engine could not be used, or may mean another image."""
 
     @property
     def doubt(self) -> str:
         """Why an engine may have a newer image than the one that was found; "" if none may."""
         return "; ".join(self.problems)
 
-    def from_engine(self) -> str:
-        """Copy the image from Docker or Podman if it has changed. Returns its origin, or "".
+    def without_registry(self, policy: str = "Never") -> str:
+        """Bring the store up to date with Docker and Podman. Raises BadImage.
 
-        One that was loaded from a file stays, until the engine's has changed. Raises BadImage.
+        Returns the image's origin, or "" if there is none or ``policy`` asks for a pull.
         """
         store, name = self._store, self._name
-        if (local := find_local(name, self.problems.append)) is None:
+        local = find_local(name, self._report)
+        while True:
+            stored = store.lookup(name)
+            step = resolve(stored, local, policy, is_sure=not self.problems)
+            if stored is None or step is not Step.FORGET:
+                break
+            store.amend(stored, None)
+        if local and step is Step.COPY:
+            copy_local(store, name, local, self._copying)
+            return f"copied from {local.engine}"
+        if stored is None or step is not Step.KEEP:
             return ""
-        if local.id in store.manifest_digests(name):
-            return f"from {local.engine}, unchanged"
-        overridden = store.overridden_id(name)
-        is_older = (
-            store.named_s(name) > local.changed_s if overridden is None else overridden == local.id
-        )
-        if self.is_loaded() and is_older:
-            return ""
-        copy_local(store, name, local, self._copying)
-        store.set_private(name, is_private=True)
-        return f"copied from {local.engine}"
+        if stored.origin.source == "load":
+            self._note_overridden(stored, local)
+            return "from `images load`"
+        return f"from {local.engine}, unchanged" if local else "from the image store"
+
+    def _report(self, problem: str) -> None:
+        if problem not in self.problems:
+            self.problems.append(problem)
 
     def _copying(self, done: int, total: int) -> None:
         if self._given_up.is_set():
@@ -59,16 +69,15 @@ class Fetch:
 
     def note_loaded(self) -> None:
         """After a load, note the engines' image: a later build may well have an earlier date."""
-        local = find_local(self._name, self.problems.append)
-        if not self.problems or local:
-            self._store.set_overridden_id(self._name, local.id if local else "")
+        if (stored := self._store.lookup(self._name)) and stored.origin.source == "load":
+            self._note_overridden(stored, find_local(self._name, self._report))
 
-    def is_loaded(self) -> bool:
-        """Check whether the stored image was loaded from a file."""
-        if (image := self._store.open(self._name)) is None:
-            return False
-        with closing(image):
-            return not image.is_replaceable
+    def _note_overridden(self, stored: Named, local: LocalImage | None) -> None:
+        if local or not self.problems:
+            with suppress(BadImage):  # The store may be read-only.
+                self._store.amend(
+                    stored, evolve(stored.origin, engine_id=local.id if local else "")
+                )
 
     def from_registry(self, logins: Sequence[str] = ()) -> str:
         """Pull it with ``logins`` or the user's own, and return its origin. Raises BadImage."""
@@ -76,29 +85,23 @@ class Fetch:
         own, problems = own_logins(name)
         before = store.manifest_digests(name)
         try:
-            pull(store, name, [*logins, *own], self._given_up, self._meter)
+            pull(store, name, [*logins, *own], self._given_up, self._meter, is_private=bool(own))
         except BadImage as error:
             raise BadImage("; ".join((str(error), *self.problems, *problems))) from None
-        store.set_private(name, is_private=bool(own))
         host = repository_of(name)[0]
         is_same = before == store.manifest_digests(name)
         return f"from {host}, unchanged" if is_same else f"pulled from {host}"
 
-    def from_anywhere(self, logins: Sequence[str] = (), *, is_moving: bool) -> str:
-        """Return the origin of the best image that can be had. Raises BadImage.
-
-        The registry is asked about a stored one only if it was pulled, and its tag ``is_moving``.
-        """
-        if origin := self.from_engine():
+    def from_anywhere(self, policy: str, logins: Sequence[str] = ()) -> str:
+        """Return the origin of the best image that a pull policy allows. Raises BadImage."""
+        if origin := self.without_registry(policy):
             return origin
-        if self.is_loaded():
-            return "from `images load`"
-        is_stored = bool(self._store.manifest_digests(self._name))
-        if is_stored and not is_moving:
-            return "from the image store"
+        if policy == "Never":
+            text = "no engine or store has it, and its pull policy is Never"
+            raise BadImage("; ".join((text, *self.problems)))
         try:
             return self.from_registry(logins)
         except BadImage as error:
-            if not is_stored:
+            if self._store.lookup(self._name) is None:
                 raise
             return f"from the image store, although it may be outdated: {error}"

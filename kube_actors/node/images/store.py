@@ -1,8 +1,9 @@
 """Local image store with garbage collection, shared by all clusters on the machine.
 
-``images/ID`` is created atomically; ``names/NAME`` is a symbolic link to it. An image is locked
-while in use, and is garbage-collected once it is neither named nor in use. When the disk is nearly
-full (the kubelet's default thresholds), unused pulled images are deleted before the next pull.
+``images/ID`` is created atomically; ``names/NAME`` is a symbolic link to it, and
+``images/ID/origins/NAME`` says where that name got it. An image is locked while in use, and is
+garbage-collected once it is neither named nor in use. When the disk is nearly full (the kubelet's
+default thresholds), unused pulled images are deleted before the next pull.
 """
 
 import errno
@@ -15,7 +16,7 @@ import sys
 import tarfile
 import tempfile
 import zlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from functools import partial
 from http.client import HTTPException
@@ -26,13 +27,15 @@ from typing import IO, Any
 from urllib.parse import quote, unquote
 
 import orjson
+from attrs import asdict
 
 from kube_actors._base.frozen import frozen
 from kube_actors.node.confinement import read_some
-from kube_actors.node.images.catalogue import Image, full_name
+from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
+from kube_actors.node.images.resolution import Named, Origin, pick_stored
 from kube_actors.node.images.spellings import spellings
-from kube_actors.serialization import make_private_directory, remove_tree
+from kube_actors.serialization import StrictConverter, make_private_directory, remove_tree
 
 with suppress(ImportError):  # Only real pods use images, and they need Linux.
     import fcntl
@@ -44,9 +47,10 @@ _PIECE, _BLOCK_BYTES = 1 << 20, 4096
 _LINKS_MAX = 16_000
 _FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
 _PULLED = "pulled"
-"""Marker file of an image that was only pulled, never loaded; its mtime is the last use."""
-_PRIVATE = "private"
-"""Marker file of a pulled image that came from the user's engine, or with the user's own login."""
+"""Marker file of an image none of whose names was loaded; its mtime is the last use."""
+LOADED = Origin("load")
+_CONVERTER = StrictConverter()
+_ORIGINS = "origins"
 _MANIFESTS = "manifests"
 """An image's subdirectory with one empty file per manifest digest that resolved to it."""
 _RTMIN, _RTMAX = 34, 64
@@ -142,16 +146,6 @@ class StoredImage:
         users = (each for each in self._table("passwd") if len(each) > 5)
         return next((each[5] for each in users if each[2] == str(uid)), "/")
 
-    @property
-    def is_replaceable(self) -> bool:
-        """True if it was only pulled, or copied from an engine, and never loaded from a file."""
-        return self.root.with_name(_PULLED).exists()
-
-    @property
-    def is_private(self) -> bool:
-        """True if only clusters that may use the user's engines and logins may have it."""
-        return self.is_replaceable and self.root.with_name(_PRIVATE).exists()
-
     def find(self, path: str) -> Path:
         """Resolve a path in the image to a host path inside its root. Raises BadImage."""
         return within(self.root, path)
@@ -198,46 +192,76 @@ class ImageStore:
         return [HeldImage(tuple(names), self._sizes[image]) for image, names in called.items()]
 
     def _size(self, image: str) -> int:
-        place = self.directory / "images" / image.removeprefix("sha256:")
-        return sum(each.stat().st_size for each in place.glob("layers/*/*"))
+        return sum(each.stat().st_size for each in self._place(image).glob("layers/*/*"))
+
+    def lookup(self, name: str) -> Named | None:
+        """Return the entry that a pod's image name stands for."""
+        entries = map(self._entry, {full_name(name), *spellings(name)})
+        return pick_stored(name, sorted(filter(None, entries), key=lambda each: each.name))
+
+    def _entry(self, name: str) -> Named | None:
+        link = self._link(name)
+        try:
+            place = link.parent / link.readlink()
+            named_ns = link.lstat().st_mtime_ns
+        except OSError:
+            return None
+        image_id = f"sha256:{place.name}"
+        try:
+            data = orjson.loads((place / _ORIGINS / link.name).read_bytes())
+            origin = _CONVERTER.read(Origin, data)
+        except (OSError, ValueError):
+            # Earlier releases tell only whether the image has ever been loaded.
+            origin = Origin("registry") if (place / _PULLED).exists() else LOADED
+        return Named(name, image_id, origin, named_ns)
+
+    def _entries_of(self, image_id: str) -> list[Named]:
+        names = (name for name, found in self.names().items() if found == image_id)
+        return list(filter(None, map(self._entry, names)))
 
     def open(self, name: str) -> StoredImage | None:
-        """Open the image with this name or Podman's for it, whichever is newer. Close it."""
+        """Open the image that a name stands for. Close it."""
+        return self.open_id(entry.image_id) if (entry := self.lookup(name)) else None
+
+    def open_id(self, image_id: str) -> StoredImage | None:
+        """Open an image, whether or not it still has a name. Close it."""
         with suppress(OSError):
-            return StoredImage(self._newest_link(name).resolve())
+            return StoredImage(self._place(image_id).resolve())
         return None
 
-    def _newest_link(self, name: str) -> Path:
-        links = [link for link in map(self._link, (name, *spellings(name))) if link.is_symlink()]
-        return max(links, key=lambda link: link.lstat().st_mtime_ns, default=self._link(name))
+    def amend(self, entry: Named, origin: Origin | None) -> None:
+        """Give an entry another origin, or remove it, unless it has changed. Raises BadImage."""
+        if origin == entry.origin:
+            return
+        with refusing(), self._changing() as scratch:
+            if self._entry(entry.name) != entry:
+                return
+            if origin:
+                self._record(entry.name, entry.image_id, origin, scratch)
+            else:
+                self._unname(entry.name)
 
-    def overridden_id(self, name: str) -> str | None:
-        """Return the ID that the local engines had when this name was loaded, if that is known."""
-        with suppress(OSError):
-            return self._overridden(name).read_text("ascii")
-        return None
+    def _record(self, name: str, image_id: str, origin: Origin, scratch: Path) -> None:
+        (origins := self._place(image_id) / _ORIGINS).mkdir(exist_ok=True)
+        (scratch / "origin").write_bytes(orjson.dumps(asdict(origin)))
+        (scratch / "origin").replace(origins / self._link(name).name)
 
-    def set_overridden_id(self, name: str, engine_id: str) -> None:
-        """Note that ID; "" if they had no such image. Raises BadImage."""
-        with refusing():
-            self._overridden(name).write_text(engine_id, "ascii")
+    def _unname(self, name: str) -> None:
+        link = self._link(name)
+        record = link.resolve() / _ORIGINS / link.name
+        link.unlink()
+        record.unlink(missing_ok=True)
 
-    def _overridden(self, name: str) -> Path:
-        link = self._newest_link(name)
-        return link.resolve() / f"overrides-{hashlib.sha256(link.name.encode()).hexdigest()[:16]}"
+    def _mark(self, image_id: str) -> None:
+        """Let a full disk take an image only if none of its names was loaded."""
+        mark = self._place(image_id) / _PULLED
+        if any(each.origin.source == "load" for each in self._entries_of(image_id)):
+            mark.unlink(missing_ok=True)
+        elif mark.parent.exists() and not mark.exists():
+            mark.touch()
 
-    def set_private(self, name: str, *, is_private: bool) -> None:
-        """Note how an image was last fetched. Raises BadImage."""
-        if image := self.open(name):
-            with refusing(), closing(image):
-                mark = image.root.with_name(_PRIVATE)
-                mark.touch() if is_private else mark.unlink(missing_ok=True)
-
-    def named_s(self, name: str) -> float:
-        """Return when an image got this name, or 0."""
-        with suppress(OSError):
-            return self._newest_link(name).lstat().st_mtime
-        return 0.0
+    def _place(self, image_id: str) -> Path:
+        return self.directory / "images" / image_id.removeprefix("sha256:")
 
     def spool(self) -> IO[bytes]:
         """Return a nameless file on the store's disk, since /tmp may be small."""
@@ -257,7 +281,7 @@ class ImageStore:
         config: bytes,
         layers: Sequence[Layer],
         *,
-        pulled: bool = False,
+        origin: Origin = LOADED,
         manifest_digest: str = "",
         note: Callable[[int, int], None] = lambda layer, read_bytes: None,
     ) -> None:
@@ -265,33 +289,43 @@ class ImageStore:
 
         ``note`` is told the index of the layer that is being read, and how much of it has been.
         """
-        place = self.directory / "images" / hashlib.sha256(config).hexdigest()
+        place = self._place(image_id := f"sha256:{hashlib.sha256(config).hexdigest()}")
         # Lock by ID prefix: nodes fetch an image once, and a slow pull rarely blocks others.
         with refusing(), self._alone(place.name[:2]) as own, ExitStack() as held:
             try:
                 held.callback(StoredImage(place).close)
             except OSError:
-                if pulled:
+                if origin.source != "load":
                     self._make_room()
                 _build(config, layers, own / "new", place.parent, note)
-                if pulled:
-                    (own / "new" / _PULLED).touch()
             with self._changing():
                 if not place.exists():
                     (own / "new").rename(place)
-                if not pulled:
-                    (place / _PULLED).unlink(missing_ok=True)
+                # The origin of an earlier release's name rests on the marker, which may change now.
+                for each in self._entries_of(image_id):
+                    self._record(each.name, image_id, each.origin, own)
                 if manifest_digest:
                     (place / _MANIFESTS).mkdir(exist_ok=True)
                     (place / _MANIFESTS / manifest_digest.removeprefix("sha256:")).touch()
                 for name in names:
+                    self._record(name, image_id, origin, own)
                     (own / "link").symlink_to(f"../images/{place.name}")
                     (own / "link").replace(self._link(name))
+                self._mark(image_id)
 
-    def remove(self, name: str) -> None:
-        """Remove an image name (untag). Raises OSError."""
+    def remove(self, name: str) -> list[str]:
+        """Remove a name (untag), or all names of an ID. Returns the full names. Raises OSError.
+
+        Only a name without a registry may mean Podman's spelling, if the store lacks the usual one.
+        """
         with self._changing():
-            self._newest_link(name).unlink()
+            known = self.names()
+            if not (meant := _meant(name, known)):
+                raise FileNotFoundError(errno.ENOENT, name)
+            for each in meant:
+                self._unname(each)
+                self._mark(known[each])
+        return meant
 
     def collect(self) -> None:
         """Remove the images that are neither named nor in use. Raises OSError."""
@@ -311,17 +345,17 @@ class ImageStore:
                     # Remove its names first, so it is still collected after a crash here.
                     for name, image in self.names().items():
                         if image == f"sha256:{place.name}":
-                            self._link(name).unlink()
+                            self._unname(name)
                     remove_tree(place.rename(scratch / place.name))
 
     def _link(self, name: str) -> Path:
         return self.directory / "names" / quote(full_name(name), safe="")
 
     @contextmanager
-    def _changing(self) -> Iterator[None]:
+    def _changing(self) -> Iterator[Path]:
         with self._alone("names") as scratch:
             try:
-                yield
+                yield scratch
             finally:
                 self._collect(scratch)
 
@@ -348,6 +382,19 @@ class ImageStore:
         for place in self._nameless():
             with suppress(OSError), _unused(place):
                 place.rename(scratch / place.name)
+
+
+def _meant(text: str, known: Mapping[str, str]) -> list[str]:
+    """Return the full names that ``text`` means among those ``known``, each with its ID."""
+    is_full = text.startswith((f"{HUB}/", f"{HUB_ALIAS}/"))
+    for name in (full_name(text), *spellings(text)[: 1 if is_full else None]):
+        if name in known:
+            return [name]
+    if not re.fullmatch("(sha256:)?[0-9a-f]{12,64}", text):
+        return []
+    prefix = "sha256:" + text.removeprefix("sha256:")
+    found = {name: image_id for name, image_id in known.items() if image_id.startswith(prefix)}
+    return list(found) if len(set(found.values())) == 1 else []
 
 
 @contextmanager

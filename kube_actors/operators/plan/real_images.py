@@ -1,7 +1,7 @@
 """The checks and adjustments of a test whose pods run their real images."""
 
 from collections.abc import Iterable
-from contextlib import closing, suppress
+from contextlib import suppress
 from typing import Final
 
 from kube_actors.api import Object
@@ -54,16 +54,9 @@ def starting_objects(objects: Iterable[Object]) -> list[Object]:
     return [obj for obj in objects if not is_idle(obj.get("spec"))]
 
 
-def stored_id(name: str) -> str:
-    """Return the ID of an image in the store, or ""."""
-    if (image := images.ImageStore().open(name)) is None:
-        return ""
-    with closing(image):
-        return image.id
-
-
 def current_id(name: str) -> str:
     """Return the ID that an image has once the store has Docker's or Podman's latest, or ""."""
     with suppress(images.BadImage):
-        images.Fetch(images.ImageStore(), name).from_engine()
-    return stored_id(name)
+        images.Fetch(images.ImageStore(), name).without_registry()
+    entry = images.ImageStore().lookup(name)
+    return entry.image_id if entry else ""

@@ -22,7 +22,7 @@ from kube_actors.host import run_child
 from kube_actors.node.images import Image, PythonImage
 from kube_actors.node.runtimes import process
 from kube_actors.operators.deployment import Deployment
-from kube_actors.operators.plan import OperatorTest, stored_id
+from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import fields_of
 from kube_actors.operators.runners import as_given, has_sandbox
 
@@ -77,7 +77,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
         operator_strings,
         rendered,
         files.stamps,
-        [(name, stored_id(name)) for name in sorted(test.image_policy.fetched)],
+        sorted(test.image_policy.fetched),
     )
     return hashlib.sha256(ascii(parts).encode()).hexdigest()[:32]
 

@@ -3,11 +3,13 @@
 import base64
 import json
 import os
+import shutil
 import sys
-from contextlib import closing
+from contextlib import ExitStack, closing
 from types import SimpleNamespace
 
 import anyio
+import click
 import pytest
 from click.testing import CliRunner
 
@@ -55,7 +57,7 @@ def build(home, engine, text, tag="shop:dev", year=2020, **said):
 
 
 def fetched(store, name="shop:dev", *, is_moving=False):
-    origin = Fetch(store, name).from_anywhere(is_moving=is_moving)
+    origin = Fetch(store, name).from_anywhere("Always" if is_moving else "IfNotPresent")
     with closing(store.open(name)) as image:
         return origin, image.find("a").read_bytes()
 
@@ -86,7 +88,7 @@ def test_of_two_engines_the_one_with_the_newer_image_wins(store, home, year, eng
 def test_another_image_of_an_engine_is_not_taken(store, home, said, problems):
     build(home, "podman", b"1", **said)
     fetch = Fetch(store, "shop:dev")
-    assert (fetch.from_engine(), fetch.problems) == ("", problems)
+    assert (fetch.without_registry(), fetch.problems) == ("", problems)
 
 
 @pytest.mark.parametrize(("year", "text"), [(2020, b"loaded"), (2999, b"built")])
@@ -186,7 +188,7 @@ def test_a_cluster_that_others_can_reach_lends_nothing_unasked(arguments, is_loc
 def test_what_one_cluster_took_from_an_engine_reaches_no_public_one(store, home, is_local):
     build(home, "docker", b"1")
     fetched(store)
-    pulls = Pulls(Catalogue(), ImagePolicy(is_local, frozenset({"shop:dev"})), by_default=True)
+    pulls = Pulls(Catalogue(), ImagePolicy(is_local), by_default=True)
     pod = ProcessPod(None, SimpleNamespace(state=None), None, "runc", home)
     state = pulls.status(pod, ImageSpec("shop:dev")).state
     pod.release()
@@ -224,7 +226,7 @@ def build_with_podman(home, text, tag, first=""):
 def test_every_spelling_of_a_name_gets_the_latest_build(store, home, tag, names):
     for name in names.split():
         build_with_podman(home, name.encode(), tag)
-        assert Fetch(store, name).from_engine() == "copied from podman"
+        assert Fetch(store, name).without_registry() == "copied from podman"
         assert fetched(store, name)[1] == name.encode()
 
 
@@ -241,7 +243,7 @@ def test_podman_gets_a_namespace_where_it_cannot_make_one(store, home, monkeypat
     program(home / "unshare", '#!/bin/sh\nshift 3; exec /usr/bin/env "$@"')
     refusal = f'[ "$_CONTAINERS_ROOTLESS_UID" = 1234 ] || {{ echo "{error}" >&2; exit 125; }}'
     build_with_podman(home, b"1", "localhost/shop:dev", refusal)
-    assert Fetch(store, "shop:dev").from_engine() == "copied from podman"
+    assert Fetch(store, "shop:dev").without_registry() == "copied from podman"
 
 
 @pytest.fixture(params=["copied", "loaded", "in the other engine"])
@@ -301,3 +303,132 @@ def test_podmans_credential_helpers_are_asked(home, files, logins, problem):
         (home / ".config/containers" / name).write_text(f"credential-helpers = {helpers}")
     found, problems = own_logins("nginx")
     assert (found, [problem in each for each in problems]) == (logins, [True] * bool(problem))
+
+
+def pod_with(name, policy=None):
+    container = {"name": "main", "image": name, "imagePullPolicy": policy}
+    return {"kind": "Pod", "spec": {"containers": [container]}}
+
+
+def loaded(store, home, name, text):
+    load(store, saved(home / "file", layout(name, tar(("a", text)))))
+
+
+@pytest.mark.parametrize("is_old_store", [False, True])
+def test_loading_a_twin_does_not_freeze_a_pulled_name(store, home, serve, is_old_store):
+    content, files = Content(), layout("mine:dev", tar(("a", b"1")))
+    content |= {digest(data): data for data in files.values()}
+    content["1"] = list(files.values())[2]
+    name = f"{serve(content.respond).host}/app:1"
+    assert fetched(store, name)[1] == b"1"
+    for origins in store.directory.glob("images/*/origins") if is_old_store else ():
+        shutil.rmtree(origins)
+    load(store, saved(home / "file", files))
+    assert len(set(store.names().values())) == 1
+    content.image(b"2")
+    assert fetched(store, name, is_moving=True)[1] == b"2"
+    assert fetched(store, "mine:dev", is_moving=True) == ("from `images load`", b"1")
+
+
+def test_a_copy_goes_with_the_engines_image(store, home, serve):
+    (content := Content()).image(b"published")
+    name = f"{serve(content.respond).host}/app:1"
+    build(home, "podman", b"built", name)
+    assert fetched(store, name)[1] == b"built"
+    (home / "podman.json").unlink()
+    assert fetched(store, name)[1] == b"published"
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.parametrize("gone", ["docker.json", "docker"])
+async def test_a_node_does_not_run_a_copy_of_what_no_engine_has(store, home, gone):
+    build(home, "docker", b"1")
+    fetched(store)
+    (home / gone).unlink()
+    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
+    status = SimpleNamespace(state=SandboxState.READY)
+    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
+    with ExitStack() as stack:
+        stack.callback(pod.release)
+        assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.PULLING
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(pulls.run, lambda uid: done.set(), float)
+            await done.wait()
+            tasks.cancel_scope.cancel()
+        assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.ABSENT
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "doubt"),
+    [
+        ("shop:dev", b"tagged", ""),
+        ("docker.io/library/shop:dev", b"pulled", "podman has another image as localhost/shop:dev"),
+    ],
+)
+def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, text, doubt):
+    build(home, "pulled", b"pulled", "docker.io/library/shop:dev", 2021)
+    build(home, "tagged", b"tagged", "localhost/shop:dev", 2020)
+    program(
+        home / "podman",
+        f"""#!/bin/sh
+        case $2$4 in
+          *docker.io/*|{digest(b"pulled")[7:]}) exec {home}/pulled "$@";;
+          *localhost/library/*) echo image not known; exit 1;;
+        esac
+        exec {home}/tagged "$@"
+        """,
+    )
+    assert fetched(store, name)[1] == text
+    (fetch := Fetch(store, name)).without_registry()
+    assert fetch.doubt == doubt
+
+
+def test_engines_that_disagree_are_a_doubt(store, home):
+    build(home, "docker", b"1", year=2021)
+    build(home, "podman", b"2", "localhost/shop:dev")
+    doubts = fetch_images([pod_with("shop:dev")], {}).doubts
+    assert doubts == (("shop:dev", "podman has another image of that name"),)
+
+
+@pytest.mark.parametrize("others", [[], ["Always"], ["IfNotPresent"]])
+def test_a_command_pulls_nothing_for_a_pod_whose_policy_is_never(store, serve, others):
+    (content := Content()).image(b"1")
+    server = serve(content.respond)
+    pods = [pod_with(f"{server.host}/app:1", policy) for policy in (*others, "Never")]
+    with pytest.raises(ValueError, match="its pull policy is Never"):
+        fetch_images(pods, {})
+    assert server.requests == []
+
+
+@pytest.mark.parametrize("is_volume", [False, True])
+def test_a_command_keeps_the_image_that_it_has_printed(store, home, is_volume):
+    loaded(store, home, "shop:dev", b"1")
+    mounting = {"kind": "Pod", "spec": {"volumes": [{"image": {"reference": "shop:dev"}}]}}
+    with click.Context(main):
+        policy = fetch_images([mounting if is_volume else pod_with("shop:dev")], {})
+        loaded(store, home, "shop:dev", b"2")
+        pod = ProcessPod(None, SimpleNamespace(state=None), None, "runc", home)
+        Pulls(Catalogue(), policy, by_default=True).status(pod, ImageSpec("shop:dev"))
+        text = pod.stored("shop:dev").find("a").read_bytes()
+        pod.release()
+    assert (text, len(list(store.directory.glob("images/*")))) == (b"1", 1)
+
+
+@pytest.mark.parametrize(
+    ("given", "left"),
+    [
+        ("docker.io/library/shop:1", ["localhost/shop:1"]),
+        ("docker.io/library/shop:1 docker.io/library/shop:1", ["localhost/shop:1"]),
+        ("localhost/shop:1 localhost/shop:1", ["docker.io/library/shop:1"]),
+        ("shop:1", ["localhost/shop:1"]),
+        ("shop:1 shop:1", []),
+        ("ID", ["docker.io/library/shop:1"]),
+    ],
+)
+def test_remove_takes_only_what_was_named(store, home, given, left):
+    loaded(store, home, "shop:1", b"1")
+    loaded(store, home, "localhost/shop:1", b"2")
+    for name in given.replace("ID", store.names()["localhost/shop:1"][:19]).split():
+        CliRunner().invoke(main, ["images", "remove", name])
+    assert list(store.names()) == left

@@ -42,7 +42,7 @@ class Pulls:
 
     def __init__(self, catalogue: Catalogue, policy: ImagePolicy, *, by_default: bool) -> None:
         self._catalogue, self._store, self._by_default = catalogue, ImageStore(), by_default
-        self._policy = policy
+        self._policy, self._fetched = policy, dict(policy.fetched)
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str] | None]] = deque()
         """Each pod, image and logins. Without logins, only the local engines are asked."""
         self._doubts = dict(policy.doubts)
@@ -85,11 +85,12 @@ class Pulls:
         return ImageStatus(ImageState.ABSENT)
 
     def _open(self, name: str) -> StoredImage | None:
-        image = self._store.open(name)
-        if image and image.is_private and not self._policy.is_local:
-            image.close()
+        if name in self._fetched:
+            return self._store.open_id(self._fetched[name])
+        entry = self._store.lookup(name)
+        if entry is None or (entry.origin.is_private and not self._policy.is_local):
             return None
-        return image
+        return self._store.open_id(entry.image_id)
 
     def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
         stands_in = self._catalogue.key_for(spec.image, stock=False) and not spec.has_command
@@ -98,9 +99,16 @@ class Pulls:
 
     def _must_look(self, pod: ProcessPod, spec: ImageSpec) -> bool:
         """Each pod asks the local engines once, whatever its pull policy: they are the node's."""
-        policy, is_ready = self._policy, pod.status.state is SandboxState.READY
-        is_new = spec.image not in pod.looked_up and spec.image not in policy.fetched
-        return policy.is_local and is_ready and is_new and self._is_real(pod, spec) and has_engine()
+        name, is_ready = spec.image, pod.status.state is SandboxState.READY
+        is_new = name not in pod.looked_up and name not in self._fetched
+        if not (self._policy.is_local and is_ready and is_new):
+            return False
+        if self._is_real(pod, spec) and has_engine():
+            return True
+        # A copy of an engine's image counts only for as long as an engine has it.
+        is_open = (spec.volume or pod.runs_image(name)) and not pod.stored(name)
+        entry = self._store.lookup(name) if is_open else None
+        return entry is not None and entry.origin.source == "engine"
 
     def _queue(self, pod: ProcessPod, name: str, logins: Sequence[str] | None) -> None:
         pod.pulls[name] = ImageStatus(ImageState.PULLING)
@@ -144,21 +152,24 @@ class Pulls:
             given_up.set()
         if pod.status.state is SandboxState.READY and (found := self._open(name)):
             pod.hold(name, found)
-            if name in self._doubts and name not in self._policy.fetched:
+            if name in self._doubts and name not in self._fetched:
                 _warn(f"the image {name} may be outdated: {self._doubts[name]}")
         pod.pulls.pop(name, None)
 
     def _fetch(
         self, pod: ProcessPod, name: str, logins: Sequence[str] | None, given_up: threading.Event
     ) -> None:
-        if name in self._policy.fetched and pod.stored(name):
+        if name in self._fetched:
+            if not pod.stored(name):
+                raise BadImage(f"{self._fetched[name][:19]} has been deleted from the image store")
             return
         if not self._policy.is_local:
             pull(self._store, name, logins or (), given_up)
-            self._store.set_private(name, is_private=False)
             return
         fetch = Fetch(self._store, name, given_up)
-        if not fetch.from_engine() and logins is not None and not fetch.is_loaded():
+        if logins is None:
+            fetch.without_registry()
+        elif not fetch.without_registry("Always"):
             fetch.from_registry(logins)
         if fetch.doubt:
             self._doubts[name] = fetch.doubt
