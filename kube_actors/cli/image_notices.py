@@ -10,10 +10,10 @@ import anyio
 from kube_actors.api import Object, container_statuses, containers_of
 from kube_actors.client import Informer
 from kube_actors.cluster import Cluster
+from kube_actors.node import images
 
 _MISSING: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
 """The reasons that an entry in the image catalogue cures."""
-_NO_ROOM: Final = ("No space left on device", "quota exceeded", "free space")
 _REASONS: Final = (
     *_MISSING,
     *("InvalidImageName", "CreateContainerError", "RunContainerError", "StartError"),
@@ -42,18 +42,13 @@ def failures(pod: Object) -> Iterator[Failure]:
                 break
 
 
-def is_disk_full(message: str) -> bool:
-    """Check whether an image's error says that the store's disk has no room for it."""
-    return any(words in message for words in _NO_ROOM)
-
-
 def notice(failure: Failure, catalogue: Path | None, *, has_catalogue: bool) -> Iterator[str]:
     """Yield the lines about a failure. ``catalogue`` is the file of ``--images``, if any."""
     yield (
         f"the image {failure.image} cannot start in the pod {failure.pod}: "
         f"{failure.message or failure.reason}"
     )
-    if has_catalogue and failure.reason in _MISSING and not is_disk_full(failure.message):
+    if has_catalogue and failure.reason in _MISSING and not images.is_disk_full(failure.message):
         from kube_actors.cli.pod_programs import suggest_entry
 
         origin = catalogue.parent if catalogue else Path()

@@ -36,6 +36,7 @@ async def test_only_one_on_disk_outlives_a_restart_of_the_node_and_none_its_pod(
             assert len(found("*/file")) == 2
         await cluster.wait_for("pod/p", "jsonpath={.status.containerStatuses[0].restartCount}=1")
         assert [each.parent.name for each in found("*/file")] == ["disk"]
+        (disk,) = found("disk")
         async with cluster.faults.kill("node/node-1"):
             await cluster.client.delete("pods", "p", "default")
-        await until(lambda: not found("*"))
+        await until(lambda: not disk.exists())

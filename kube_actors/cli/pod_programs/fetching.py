@@ -9,7 +9,6 @@ import click
 
 from kube_actors.api import Object
 from kube_actors.api import names as spelling
-from kube_actors.cli.image_notices import is_disk_full
 from kube_actors.cli.output import echo
 from kube_actors.cli.pod_programs.usage import containers_in, field_at, objects_at, template_of
 from kube_actors.cli.progress import ProgressBar
@@ -21,6 +20,7 @@ from kube_actors.node.images import (
     ImagePolicy,
     ImageStore,
     StoredImage,
+    is_disk_full,
     logins_for,
     owned_root,
     split_name,

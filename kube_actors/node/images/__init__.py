@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from kube_actors.node.images.owners import owned_root
     from kube_actors.node.images.registry import pull
     from kube_actors.node.images.sources import Fetch
-    from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage
+    from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage, is_disk_full
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
@@ -50,7 +50,12 @@ else:
             "kube_actors.node.images.owners": ["owned_root"],
             "kube_actors.node.images.registry": ["pull"],
             "kube_actors.node.images.sources": ["Fetch"],
-            "kube_actors.node.images.store": ["HeldImage", "ImageStore", "StoredImage"],
+            "kube_actors.node.images.store": [
+                "HeldImage",
+                "ImageStore",
+                "StoredImage",
+                "is_disk_full",
+            ],
         },
     )
 
@@ -71,6 +76,7 @@ __all__ = [
     "Stage",
     "StoredImage",
     "has_engine",
+    "is_disk_full",
     "load",
     "logins_for",
     "missing_names",

@@ -69,6 +69,11 @@ def refusing() -> Iterator[None]:
         raise BadImage(str(error)) from None
 
 
+def is_disk_full(message: str) -> bool:
+    """Check whether the text of a BadImage says that the store's disk has no room."""
+    return any(words in message for words in ("No space left", "quota exceeded", "free space"))
+
+
 def _program(config: bytes) -> tuple[Image, str, tuple[str, ...]]:
     said = orjson.loads(config).get("config") or {}
     env = dict(each.partition("=")[::2] for each in said.get("Env") or ())
