@@ -10,6 +10,7 @@ import anyio
 from kube_actors.api import Object, container_statuses, containers_of
 from kube_actors.client import Informer
 from kube_actors.cluster import Cluster
+from kube_actors.node import images
 
 _MISSING: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
 """The reasons that an entry in the image catalogue cures."""
@@ -47,7 +48,7 @@ def notice(failure: Failure, catalogue: Path | None, *, has_catalogue: bool) -> 
         f"the image {failure.image} cannot start in the pod {failure.pod}: "
         f"{failure.message or failure.reason}"
     )
-    if has_catalogue and failure.reason in _MISSING:
+    if has_catalogue and failure.reason in _MISSING and not images.is_disk_full(failure.message):
         from kube_actors.cli.pod_programs import suggest_entry
 
         origin = catalogue.parent if catalogue else Path()
