@@ -20,7 +20,7 @@ _END = object()
 
 
 def call_through(portal: BlockingPortal, function: Callable[[], Awaitable[T]]) -> T:
-    """Call an async function in a portal's loop, which outlives whatever that raises."""
+    """Call a function, async or not, in a portal's loop, which outlives whatever that raises."""
     raised: list[BaseException] = []
     result = portal.call(sparing_loop, function, raised)
     for error in raised:
@@ -33,7 +33,8 @@ async def sparing_loop(
 ) -> T | None:
     """Put an error that would end a portal, such as that of ``pytest.fail``, into ``raised``."""
     try:
-        return await function()
+        result: Any = function()
+        return cast("T", await result if inspect.isawaitable(result) else result)
     except (Exception, GeneratorExit, anyio.get_cancelled_exc_class()):
         raise
     except BaseException as error:

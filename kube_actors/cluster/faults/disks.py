@@ -172,7 +172,7 @@ class FaultyDisk:
         if kept := entries[: state.random.randint(0, len(entries))]:
             await self._inner.save(None, kept)
         tearing[0].affected += 1
-        tearing[0].release(*state.names)
+        tearing[0].discard(*state.names)
         raise DiskFailed("power failed during a write (injected fault torn-write)")
 
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:

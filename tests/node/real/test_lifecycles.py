@@ -129,7 +129,8 @@ def test_a_kind_takes_every_verb(site: Site, https: httpx.Client, kind: str) -> 
     assert holds(site.get(kind, names[1]), parsed(second))
     assert site.names(kind, "step=s1") == names[:1]
 
-    site.cluster.run(site.client.delete_collection, kind, site.namespace, label_selector="step")
+    namespace = site.namespace if known.namespaced else None
+    site.cluster.run(site.client.delete_collection, kind, namespace, label_selector="step")
     site.comes(lambda: site.names(kind, ours), names[2:])
     assert "deletionTimestamp" not in site.get(kind, names[2])["metadata"]
     site.cluster.delete(kind, names[2], site.namespace)
