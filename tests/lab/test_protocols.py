@@ -122,8 +122,7 @@ def test_only_quorums_that_do_not_intersect_are_a_violation() -> None:
 def assert_survives(name: str, nodes: int, seeds: Sequence[int]) -> None:
     summary = run_seeds(load_protocol(name), seeds, Setup(nodes, keys=2))
     assert (finding := summary.finding) is None, f"seed {finding.seed}: {finding.violation}"
-    # Two members of Viewstamped Replication cannot recover from a single crash.
-    assert summary.completed > (0 if (name, nodes) == ("viewstamped", 2) else 10 * len(seeds))
+    assert summary.completed > (1 if (name, nodes) == ("viewstamped", 2) else 10) * len(seeds)
 
 
 @pytest.mark.system
@@ -137,6 +136,8 @@ def test_correct_protocol_survives_a_campaign(
     # Viewstamped Replication keeps nothing on disk, so the faults of some seeds stall it.
     # The audit repeats the first seed, and EPaxos' seed 0 is by far its longer one.
     seeds = {"viewstamped": range(10), "epaxos": (1, 0)}.get(name, range(2))
+    if (name, nodes) == ("viewstamped", 2):  # Two members cannot recover from a single crash.
+        seeds = range(17)
     assert_survives(name, nodes, seeds)
 
 
