@@ -15,7 +15,7 @@ from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.cluster.config.images import image_commands
-from kube_actors.cluster.config.nodes import ISOLATIONS, RUNTIMES, NodeSpec
+from kube_actors.cluster.config.nodes import NodeSpec, check_runtime
 from kube_actors.cluster.config.timings import Timings
 from kube_actors.cluster.config.validators import InvalidConfig, check_argument, each_is, is_a
 from kube_actors.controllers import (
@@ -222,14 +222,7 @@ class ClusterConfig:
             if not colon or not port.isdecimal() or int(port) > 65535:
                 raise InvalidConfig(f"listen takes HOST:PORT, not {self.listen!r}")
         for node in self.nodes:
-            if node.runtime not in RUNTIMES:
-                raise InvalidConfig(
-                    f"unknown runtime {node.runtime!r}: use one of {', '.join(RUNTIMES)}"
-                )
-            if node.isolation not in ISOLATIONS:
-                raise InvalidConfig(
-                    f"unknown isolation {node.isolation!r}: use one of {', '.join(ISOLATIONS)}"
-                )
+            check_runtime(node.runtime, node.isolation)
             node.check_machine()
             own = restricted_labels(node.labels)
             if own:

@@ -164,6 +164,14 @@ class NodeSpec:
             )
 
 
+def check_runtime(runtime: str, isolation: str) -> None:
+    """Raise InvalidConfig for a runtime or an isolation that does not exist."""
+    if runtime not in RUNTIMES:
+        raise InvalidConfig(f"unknown runtime {runtime!r}: use one of {', '.join(RUNTIMES)}")
+    if isolation not in ISOLATIONS:
+        raise InvalidConfig(f"unknown isolation {isolation!r}: use one of {', '.join(ISOLATIONS)}")
+
+
 def node_specs(
     nodes: int | Sequence[NodeSpec], runtime: RuntimeName, isolation: Isolation = "auto"
 ) -> tuple[NodeSpec, ...]:
@@ -177,6 +185,8 @@ def node_specs(
             raise InvalidConfig(f"a cluster must have 0 or more nodes, not {nodes}")
         if nodes > NODES_MAX:
             raise InvalidConfig(f"a cluster can have at most {NODES_MAX:,} nodes, not {nodes:,}")
+        if nodes:
+            check_runtime(runtime, isolation)
         nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
     right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
     check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)
