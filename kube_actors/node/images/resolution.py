@@ -48,7 +48,7 @@ class LocalImage(NamedTuple):
 
 
 class Step(Enum):
-    """What to do for a name."""
+    """The next action in resolving an image name."""
 
     KEEP = auto()
     """Use the stored image."""
