@@ -33,9 +33,9 @@ def excluded_bounds(node: type[Node]) -> set[str]:
 def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
     """Return wide bounds for random walks, with the ``fixed`` fields of ``first``."""
     wide = Bounds(
-        timeouts=20,
-        requests=8,
-        crashes=4,
+        timeouts=40,
+        requests=24,
+        crashes=16,
         losses=20,
         duplicates=4,
         terms=first.terms,

@@ -77,7 +77,7 @@ class Liveness:
         """Look for a state in which a property holds: by a fair walk, then breadth first."""
         states = [start]
         steps = []
-        for step, state in islice(walk(self._model, start, self._random, fair=True), WALK_STEPS):
+        for step, state in islice(walk(self._model, start, self._random), WALK_STEPS):
             if self._is_live(holds, state):
                 self._live[holds].update(states)
                 return None

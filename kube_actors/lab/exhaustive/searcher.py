@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection, Iterable, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain, islice
 from random import Random
 from typing import Any, Final
@@ -14,17 +14,20 @@ from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.breadth_first import BreadthFirst, Limits, Progress, resident_bytes
 from kube_actors.lab.exhaustive.deepening import Deepening, covers
 from kube_actors.lab.exhaustive.liveness import Liveness, Stall
-from kube_actors.lab.exhaustive.space import Bounds, Space
+from kube_actors.lab.exhaustive.space import Bounds, Label, Space
 from kube_actors.lab.exhaustive.symmetry import Symmetry
 from kube_actors.lab.exhaustive.transitions import Transitions
 from kube_actors.lab.exhaustive.visited import Visited
+from kube_actors.lab.exhaustive.walker import Walk
 from kube_actors.lab.exhaustive.walks import successors, walk
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper import ModelMachine, Step, Stepper, Trace, with_slow_disks
 from kube_actors.lab.untimed import check_invariants, freeze
 
-WALK_STEPS: Final = 150
+WALK_STEPS: Final = 400
+_AUDITED_WALKS: Final = 2
+"""The walks whose handlers are checked for determinism and for shared state."""
 _WALKS_PER_CACHE: Final = 100
 
 
@@ -139,7 +142,12 @@ class Searcher:
                 return
             model, liveness = models[number % len(bounds)]
             self.bounds = bounds[number % len(bounds)]
-            self._walk_once(model, liveness, Random(f"{seed} {number}"))
+            random = Random(f"{seed} {number}")
+            self.walks += 1
+            if isinstance(model, Space):
+                self._walk_protocol(model, liveness, random)
+            else:
+                self._walk_model(model, liveness, random)
             self._record_replies(model)
 
     def check_shared_state(self) -> None:
@@ -149,9 +157,34 @@ class Searcher:
             if not all(transitions.repeat(self._shared.reset) for transitions in caches):
                 raise LabError(problem)
 
-    def _walk_once(self, model: Model, liveness: Liveness, random: Random) -> None:
+    def _walk_protocol(self, space: Space, liveness: Liveness, random: Random) -> None:
+        """Take one random walk, checking safety in each state and liveness in the last one."""
+        transitions = space.transitions
+        driver = transitions.driver
+        is_audited = self.walks <= _AUDITED_WALKS
+        apply = transitions.audited if is_audited else partial(driver.apply, in_place=True)
+        path = Walk(driver, apply, space.bounds, space.functions, random)
+
+        def labels() -> list[Label]:
+            return [(action, transitions.input(to, *given)) for action, to, given in path.steps]
+
+        for _ in chain([None], islice(path, self.limits.depth or WALK_STEPS)):
+            for holds in driver.node_class.sometimes:
+                if not self.examples[holds.__name__] and holds(path.nodes):
+                    self._add_example(space, holds, labels())
+            if not self.examples.get(space.request_completes.__name__, True) and path.answered:
+                self._add_example(space, space.request_completes, labels())
+        self.walk_steps += len(path.steps)
+        space.answered |= path.answered
+        if path.has_violation:
+            self._record_shrunk(space, labels())
+        elif space.eventually:
+            inputs = [(message.target, message.input) for message in path.messages]
+            if stall := liveness.check(space.encode(path.processes, inputs, path.remaining)):
+                self._record_violation(space, labels(), stall)
+
+    def _walk_model(self, model: Model, liveness: Liveness, random: Random) -> None:
         """Take one random walk, checking invariants in each state and liveness in the last one."""
-        self.walks += 1
         initial = model.initial()
         steps: list[Any] = []
         path = islice(walk(model, initial, random), self.limits.depth or WALK_STEPS)
@@ -163,8 +196,7 @@ class Searcher:
                 if not self.examples[holds.__name__] and holds(state):
                     self._add_example(model, holds, steps)
             if check_invariants(model.invariants, state):
-                self.end = self._record_violation(model, steps, None).shrink()
-                self.violation = self.end.violation
+                self._record_shrunk(model, steps)
                 return
         if stall := liveness.check(state):
             self._record_violation(model, steps, stall)
@@ -221,6 +253,10 @@ class Searcher:
     def _add_example(self, model: Model, holds: Any, steps: Iterable[Any]) -> None:
         if not self.examples[holds.__name__]:
             self.examples[holds.__name__] = self._replay(model, steps).trace
+
+    def _record_shrunk(self, model: Model, steps: Iterable[Any]) -> None:
+        self.end = self._record_violation(model, steps, None).shrink()
+        self.violation = self.end.violation
 
     def _record_violation(self, model: Model, steps: Iterable[Any], stall: Stall | None) -> Stepper:
         """Replay a failing path in a stepper, store that as the counterexample, and return it.

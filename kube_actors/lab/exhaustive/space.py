@@ -15,7 +15,15 @@ from attrs import evolve, frozen
 from kube_actors.consensus import LabError, Request, Status
 from kube_actors.lab.exhaustive.transitions import Numbering, Transition, Transitions
 from kube_actors.lab.models import Model
-from kube_actors.lab.untimed import Observer, Output, check_invariants, freeze, request_of
+from kube_actors.lab.untimed import (
+    Input,
+    Observer,
+    Output,
+    Process,
+    check_invariants,
+    freeze,
+    request_of,
+)
 
 CHECKED_MAX: Final = 100_000
 State = tuple[int, ...]
@@ -222,6 +230,17 @@ class Space(Model):
     def adopt(self, state: State) -> State:
         """Convert a state of the space from which ``without_faults`` made this one."""
         return (0, *state[1:])
+
+    def encode(
+        self, processes: Sequence[Process], inputs: Sequence[tuple[int, Input]], remaining: Bounds
+    ) -> State:
+        """Return the state of some nodes and messages in flight, without a history."""
+        transitions = self.transitions
+        inboxes = (
+            self.inbox(node, [transitions.input(to, *given) for to, given in inputs if to == node])
+            for node in transitions.driver.ids
+        )
+        return (self._context(Observer(), remaining), *map(transitions.number, processes), *inboxes)
 
     def must_recover(self, state: State) -> bool:
         """Check that the protocol promises to recover from faults, or that none has happened."""

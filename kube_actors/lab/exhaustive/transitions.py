@@ -84,7 +84,7 @@ class Transitions:
 
     def start(self, node: int) -> Transition:
         """Return the transition by which a node first starts."""
-        return self.after(self._number(Process(node)), self.input(node, "restart"))
+        return self.after(self.number(Process(node)), self.input(node, "restart"))
 
     def after(self, process: int, given: int) -> Transition:
         """Return the transition of a node's state on an input.
@@ -100,6 +100,11 @@ class Transitions:
                 _, node_input = self.inputs.values[given]
                 raise self._not_deterministic(node_input[0])
         return transition
+
+    def audited(self, process: Process, given: Input) -> tuple[Process, Output]:
+        """Apply an input as the driver does, and check that as if a search had met it."""
+        self.after(self.number(process), self.input(process.id, *given))
+        return self.driver.apply(process, given)
 
     def repeat(self, reset: Callable[[], None]) -> bool:
         """Run the first handlers again, each after ``reset``; return whether all do the same."""
@@ -121,10 +126,11 @@ class Transitions:
         log = tuple(status.entries(0, status.committed).values())
         status = evolve(status, log=log, leader=None)
         return Transition(
-            self._number(process), tuple(sends), evolve(output, sends=[], status=status)
+            self.number(process), tuple(sends), evolve(output, sends=[], status=status)
         )
 
-    def _number(self, process: Process) -> int:
+    def number(self, process: Process) -> int:
+        """Intern a node's state, which must not change afterwards, and return its index."""
         if not self._keeps_disks:
             process = evolve(process, disk=())
         key = (self.driver.key(process), process.nonces, self._disk_key(process))

@@ -1,7 +1,7 @@
 """The immutable state of one protocol node, and the driver that applies one input to it.
 
-Nothing here is changed in place: ``Driver.apply`` copies the node before it runs a handler. So the
-search and the stepper can go back to any state.
+``Driver.apply`` copies the node before it runs a handler, so the search and the stepper can go back
+to any state. A random walk never goes back, and lets it change the node in place.
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -109,7 +109,12 @@ class Driver:
         return driver
 
     def apply(
-        self, process: Process, given: Input, draws: Sequence[float] | None = None
+        self,
+        process: Process,
+        given: Input,
+        draws: Sequence[float] | None = None,
+        *,
+        in_place: bool = False,
     ) -> tuple[Process, Output]:
         """Return a process after an input, and its output. Raises LabError."""
         if given[0] in ("crash", "restart"):
@@ -119,7 +124,7 @@ class Driver:
         self.draws.begin(process.id, process.nonces, draws)
         try:
             with self._mutant():
-                return self._run(process, given)
+                return self._run(process, given, in_place)
         except LabError as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
         except Exception as error:
@@ -133,12 +138,12 @@ class Driver:
         except (LabError, RecursionError) as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
 
-    def _run(self, process: Process, node_input: Input) -> tuple[Process, Output]:
-        """Run the handler on a copy of the node, and finish its writes unless disks are slow."""
+    def _run(self, process: Process, node_input: Input, in_place: bool) -> tuple[Process, Output]:
+        """Run the handler, and finish its writes unless disks are slow."""
+        state: Any = process.node, process.writes
         try:
-            node, pending, (kind, *arguments) = clone(
-                (process.node, process.writes, node_input), {}
-            )
+            node, pending = state if in_place else clone(state, {})
+            kind, *arguments = clone(node_input, {})
         except TypeError as error:
             raise LabError(f"cannot copy the node's state: {error}") from error
         timers = set(process.timers)
@@ -180,8 +185,10 @@ class Driver:
     def _collect(self, out: WatchedEffects, output: Output) -> None:
         self.read_clock |= out.read_clock
         self.has_written |= bool(out.writes)
-        output.sends += clone(out.sends, {})
-        output.replies += clone(out.replies, {})
+        if out.sends:
+            output.sends += clone(out.sends, {})
+        if out.replies:
+            output.replies += clone(out.replies, {})
         output.rejections += out.rejections
 
 

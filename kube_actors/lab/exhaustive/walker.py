@@ -1,0 +1,225 @@
+"""Random walks of a protocol with faults, which reach depths that no exhaustive search does.
+
+A walk meets few states twice, so it changes its nodes in place instead of copying and caching them.
+Most steps go on with the messages and writes that are under way, so that requests complete. Between
+them come *events*: requests, timeouts, late messages, a new cut of the network, and crashes.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from itertools import product
+from random import Random
+from typing import Any, Final, NamedTuple
+
+from attrs import evolve
+
+from kube_actors.consensus import Request
+from kube_actors.lab.exhaustive.space import Bounds
+from kube_actors.lab.untimed import (
+    Driver,
+    Input,
+    Observer,
+    Output,
+    Process,
+    check_invariants,
+    request_of,
+)
+
+_Step = tuple[str, int, Input]
+"""An action of a ``Space``, a node and its input."""
+Apply = Callable[[Process, Input], tuple[Process, Output]]
+
+_RARE: Final = 1e-6
+_RATES: Final = {
+    # The weights of the events.
+    "requests": (1.0,),
+    "timeouts": (0.3, 0.7),
+    "late": (0.1, 0.5),
+    "losses": (_RARE, _RARE, 0.1),
+    "duplicates": (_RARE, 0.2),
+    # The chance of an event while messages, or only writes, are under way.
+    "overlaps messages": (0.02, 0.15),
+    "overlaps writes": (0.1, 0.5),
+    # The weight of a sync beside that of a message.
+    "sync": (0.01, 0.3),
+    # The chance that the cut moves with an event, and that a node then crashes.
+    "cut": (0.25, 0.5),
+    "crash": (0.0, 0.4, 0.8),
+    # The chance that one node is on both sides of a cut.
+    "bridge": (0.0, 0.0, 0.5),
+}
+"""Each walk draws one value of each (swarm testing)."""
+
+
+class Message(NamedTuple):
+    """A message in flight; ``serial`` is its place in the order of all sends."""
+
+    serial: int
+    target: int
+    input: Input
+
+
+class Walk:
+    """One walk from the first state, within bounds. Iterate over it to take the steps.
+
+    Attributes:
+        steps: The steps so far.
+        has_violation: The last step violates an invariant or a built-in check.
+    """
+
+    def __init__(
+        self, driver: Driver, apply: Apply, bounds: Bounds, functions: Sequence[str], random: Random
+    ) -> None:
+        self._driver = driver
+        self._apply = apply
+        self._bounds = bounds
+        self._functions = functions
+        self._random = random
+        self._rates = {name: random.choice(choices) for name, choices in _RATES.items()}
+        self._spent: Counter[str] = Counter()
+        self._cut = self._draw_cut()
+        self._prompt: list[Message] = []
+        self._late: list[Message] = []
+        self._sent = 0
+        self._requests: list[Request] = []
+        self._observer = Observer()
+        self.processes = [Process(node) for node in driver.ids]
+        self.steps: list[_Step] = []
+        for node in driver.ids:
+            self._handle(node, ("restart",))
+        self.has_violation = self._is_violated()
+
+    @property
+    def nodes(self) -> list[Any]:
+        """The running nodes."""
+        return [process.node for process in self.processes if process.node is not None]
+
+    @property
+    def messages(self) -> list[Message]:
+        """The messages in flight, oldest first."""
+        return sorted(self._prompt + self._late)
+
+    @property
+    def answered(self) -> set[str]:
+        """The kinds of request that have got a reply."""
+        return {request.function for kind, request, _ in self._observer.history if kind == "ok"}
+
+    @property
+    def remaining(self) -> Bounds:
+        """The bounds without the crashes and losses that the walk has used."""
+        return evolve(self._bounds, crashes=self._left("crashes"), losses=self._left("losses"))
+
+    def __iter__(self) -> Iterator[None]:
+        """Take steps until none is possible, or there is a violation."""
+        terms = self._bounds.terms
+        while not self.has_violation and (step := self._choose()):
+            action, node, given = step
+            self.steps.append(step)
+            output = Output() if action == "drop" else self._handle(node, given)
+            if terms is not None and output.status.term > terms:
+                return
+            self.has_violation = self._is_violated()
+            yield
+
+    def _left(self, bound: str) -> int:
+        limit: int = getattr(self._bounds, bound)
+        return limit - self._spent[bound]
+
+    def _happens(self, name: str) -> bool:
+        return self._random.random() < self._rates[name]
+
+    def _is_violated(self) -> bool:
+        invariants = self._driver.node_class.invariants
+        return bool(self._observer.violation or check_invariants(invariants, self.nodes))
+
+    def _choose(self) -> _Step | None:
+        """Draw the next step, and take its message out of the network."""
+        random, prompt = self._random, len(self._prompt)
+        writers = [process.id for process in self.processes if process.writes]
+        if not (prompt or writers):
+            return self._event(writers)
+        overlaps = self._happens("overlaps messages" if prompt else "overlaps writes")
+        if overlaps and (event := self._event(writers)):
+            return event
+        if random.random() * (prompt + self._rates["sync"] * len(writers)) < prompt:
+            return self._take_message("deliver")
+        return "local", random.choice(writers), ("sync",)
+
+    def _event(self, writers: Sequence[int]) -> _Step | None:
+        """Draw an event that the bounds still allow. A crash hits unfinished writes if it can."""
+        random, ids = self._random, self._driver.ids
+        waiters = [process for process in self.processes if process.timers]
+        has_messages = bool(self._prompt or self._late)
+        possible = {
+            "requests": self._left("requests") and self._has_idle_client(),
+            "timeouts": waiters and self._left("timeouts"),
+            "late": self._late,
+            "losses": has_messages and self._left("losses"),
+            "duplicates": has_messages and self._left("duplicates"),
+        }
+        kinds = [kind for kind, is_possible in possible.items() if is_possible]
+        if self._happens("cut") or not kinds:
+            self._cut = self._draw_cut()
+            if self._left("crashes") and (self._happens("crash") or not kinds):
+                self._spent["crashes"] += 1
+                return "local", random.choice(writers or ids), ("restart",)
+        if not kinds:
+            return None
+        (kind,) = random.choices(kinds, [self._rates[kind] for kind in kinds])
+        self._spent[kind] += 1
+        if kind == "timeouts":
+            process = random.choice(waiters)
+            return "local", process.id, ("timer", random.choice(process.timers))
+        if kind == "requests":
+            return "local", random.choice(ids), ("request", self._new_request())
+        return self._take_message(kind)
+
+    def _take_message(self, kind: str) -> _Step:
+        pool = self._late if kind == "late" else self._prompt or self._late
+        # Of the late messages, the recent ones are the most likely to have an effect.
+        position = self._random.random() ** (1 if pool is self._prompt else 0.3)
+        message = pool[min(int(position * len(pool)), len(pool) - 1)]
+        if self._bounds.ordered:
+            link = message.target, message.input[1]
+            message = next(each for each in self.messages if (each.target, each.input[1]) == link)
+            pool = self._prompt if message in self._prompt else self._late
+        if kind != "duplicates":
+            pool.remove(message)
+        action = {"duplicates": "duplicate", "losses": "drop"}.get(kind, "deliver")
+        return action, message.target, message.input
+
+    def _has_idle_client(self) -> bool:
+        waiting = 2 * len(self._requests) - len(self._observer.history)
+        return bool(self._functions) and waiting < (self._bounds.clients or waiting + 1)
+
+    def _new_request(self) -> Request:
+        """Draw a request whose value is its ID; a ``cas`` expects one of the last values."""
+        function = self._random.choice(self._functions)
+        number = len(self._requests) + 1
+        expected = None
+        if function == "cas":
+            expected = self._random.choice([None, *(each.value for each in self._requests)][-3:])
+        value = None if function == "read" else number
+        self._requests.append(Request(number, function, value, 0, expected))
+        return self._requests[-1]
+
+    def _draw_cut(self) -> set[tuple[int, int]]:
+        """Choose the links whose new messages are late: mostly those of the largest minority."""
+        random, ids = self._random, self._driver.ids
+        order = random.sample(ids, len(ids))
+        size = max((len(ids) - 1) // 2, 1) if random.randrange(8) else 0
+        minority, others = order[:size], order[size + self._happens("bridge") :]
+        return {*product(minority, others), *product(others, minority)}
+
+    def _handle(self, node: int, given: Input) -> Output:
+        """Run a node's handler, put its messages in flight, and show its output to the checkers."""
+        self.processes[node - 1], output = self._apply(self.processes[node - 1], given)
+        for target, body in output.sends:
+            self._sent += 1
+            pool = self._late if (node, target) in self._cut else self._prompt
+            pool.append(Message(self._sent, target, ("message", node, body)))
+        request = request_of(given)
+        if request and request.id in output.rejections and not output.sends:
+            self._spent["requests"] -= 1  # As in a search, which prunes it.
+        self._observer = self._observer.after(node, request, output)
+        return output
