@@ -376,6 +376,7 @@ class RunSetup(Fault):
     catch_up: bool = field(
         default=False, metadata=about("Every connected replica must catch up after the faults.")
     )
+    cas: float = field(default=0.0, metadata=about("The share of compare-and-set.", 0, 1))
 
 
 @_register("isolate", "cluster-sim")

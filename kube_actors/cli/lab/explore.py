@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from kube_actors.lab import Bounds, Exploration, Progress
 
 INCOMPLETE: Final = 3
+_FAIR_CPU_SHARE: Final = 0.8
 _COUNTS: Final = ("timeouts", "requests", "crashes", "losses", "duplicates", "terms", "clients")
 
 
@@ -68,7 +69,7 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     """Search every state of PROTOCOL, a name or file.py:Class, within bounds.
 
-    If no bound is given, widen the bounds and then take random walks, for a minute or --time.
+    If no bound is given, widen the bounds and take random walks, for a minute or --time.
     Otherwise the other bounds have the defaults below.
 
     Exit with 0 if the search is complete, 1 at a violation, and 3 if a limit ends it.
@@ -78,6 +79,7 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     names = (*_COUNTS, "ordered", "functions")
     is_bounded = any(map(is_given, names))
     deepen = given["deepen"] or not (is_bounded or given["walks"])
+    began_s, cpu_before_s = time.monotonic(), time.process_time()
     try:
         result = lab.explore(
             protocol,
@@ -104,7 +106,11 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
         if result.bounds:
             echo(f"bounds: {_describe(result.bounds)}")
         notes = result.counterexample_notes
-        where = f"by walk {result.walks:,}" if result.walks else f"among {result.states:,} states"
+        where = (
+            f"by walk {result.walks:,}"
+            if result.found_by_walk
+            else f"among {result.states:,} states"
+        )
         echo(f"{result.violation.invariant} is violated in {len(notes)} steps, found {where}:")
         echo(*(f"{number:>4}. {note}" for number, note in enumerate(notes, 1)))
         echo_report(result.violation.text)
@@ -113,6 +119,12 @@ def explore(protocol: str, trace: Path | None, **given: Any) -> None:
         raise SystemExit(1)
     _print_coverage(result, deepen)
     _print_properties(result)
+    elapsed_s, cpu_s = time.monotonic() - began_s, time.process_time() - cpu_before_s
+    if deepen and cpu_s < _FAIR_CPU_SHARE * elapsed_s - 1:
+        echo(
+            f"note: the machine was busy, so the search had only {cpu_s:.0f} s of CPU time in "
+            f"{elapsed_s:.0f} s; a longer --time makes up for that"
+        )
     if not result.passed:
         raise SystemExit(1 if result.unanswered or result.unreachable else INCOMPLETE)
 

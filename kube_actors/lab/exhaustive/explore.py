@@ -47,6 +47,7 @@ class Exploration:
         unanswered: The kinds of request that never got a reply; empty with fixed, explicit bounds.
         eventually: The names of the eventually properties that were checked.
         has_replies: False if clients sent requests, and none of them ever completed.
+        found_by_walk: A random walk found the violation, so a shorter counterexample may exist.
     """
 
     states: int
@@ -66,6 +67,7 @@ class Exploration:
     unanswered: tuple[str, ...] = ()
     eventually: tuple[str, ...] = ()
     has_replies: bool = True
+    found_by_walk: bool = False
 
     @property
     def passed(self) -> bool:
@@ -119,7 +121,7 @@ def explore(
             and walks without ``bounds`` try that by themselves.
         poll: Called now and then. If it returns a reason, the search gives up.
         deepen: Widen a protocol's bounds for two thirds of ``limits.time_s``, which is then a
-            minute by default, and take random walks for the rest.
+            minute by default, and take random walks in between for the rest.
         walks: Take this many random walks instead of searching; with ``deepen``, after it.
         seed: Decides the walks.
 
@@ -176,10 +178,12 @@ def _search(
     elif wide[0].crashes:
         wide.append(evolve(wide[0], slow_disks=True))
     if deepen:
-        searcher.time_share = 1.0 if walks == 0 else _SEARCH_SHARE
-        limit = searcher.deepen(first, fixed)
+        searcher.search_share = 1.0 if walks == 0 else _SEARCH_SHARE
         if walks is None:
+            limit = searcher.deepen(first, fixed, lambda: searcher.walk_a_share(wide, seed))
             walks = sys.maxsize if searcher.stopped else _CONCLUSIVE_WALKS
+        else:
+            limit = searcher.deepen(first, fixed)
         if not searcher.violation:
             searcher.walk(wide, walks, seed)
         return "" if searcher.served else limit
@@ -252,6 +256,7 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         unanswered=tuple(searcher.unanswered or ()) if checks_replies and is_conclusive else (),
         eventually=tuple(searcher.eventually),
         has_replies=searcher.has_replies,
+        found_by_walk=searcher.found_by_walk,
     )
 
 

@@ -28,6 +28,7 @@ from kube_actors.lab.untimed import check_invariants, freeze
 WALK_STEPS: Final = 400
 _AUDITED_WALKS: Final = 2
 """The walks whose handlers are checked for determinism and for shared state."""
+_SEARCHES_ALONE_S: Final = 2.0
 _WALKS_PER_CACHE: Final = 100
 
 
@@ -35,7 +36,7 @@ class Searcher:
     """The state that successive searches share: the clock, memoized handlers, and the results.
 
     Attributes:
-        time_share: The part of the time limit after which the current phase ends.
+        search_share: The part of the time limit that searches may use; the rest is for walks.
         progress: That of the latest search.
         completed: The progress of each complete search whose bounds no other one covers.
         unanswered: The kinds of request that have got no reply in any state.
@@ -62,7 +63,9 @@ class Searcher:
         self._began_s = time.monotonic()
         self._memory_before = resident_bytes()
         self._transitions: dict[tuple[bool, bool], Transitions] = {}
-        self.time_share = 1.0
+        self.search_share = 1.0
+        self._walked_s = 0.0
+        self._walked: dict[Bounds | None, tuple[Model, Liveness]] = {}
         self.stopped = ""
         self.progress = Progress(0, 0, 0, 0)
         self.bounds: Bounds | None = None
@@ -70,7 +73,7 @@ class Searcher:
         self.examples: dict[str, Trace | None] = {}
         self.eventually: list[str] = []
         self.unanswered: list[str] | None = None
-        self.served = self.has_replies = False
+        self.served = self.has_replies = self.found_by_walk = False
         self.is_exact = True
         self.walks = self.walk_steps = self._earlier_states = 0
         self.violation: Violation | None = None
@@ -112,7 +115,9 @@ class Searcher:
             self.completed[bounds] = self.progress
         return reason
 
-    def deepen(self, first: Bounds, fixed: Collection[str]) -> str:
+    def deepen(
+        self, first: Bounds, fixed: Collection[str], between: Callable[[], None] = lambda: None
+    ) -> str:
         """Search ever wider bounds; return the limit that ended it, if one did."""
         deepening = Deepening(first, fixed)
         limit = ""
@@ -127,28 +132,50 @@ class Searcher:
             else:
                 deepening.abandon(bounds)
                 limit = reason
+            if not (self.violation or self.stopped):
+                between()
         return self.stopped or limit
+
+    def walk_a_share(self, bounds: Sequence[Bounds], seed: int) -> None:
+        """Take the walks that are due for the time of the searches so far.
+
+        The first searches go without, since they find the shortest counterexamples.
+        """
+        searched_s = time.monotonic() - self._began_s - self._walked_s
+        due_s = (searched_s - _SEARCHES_ALONE_S) * (1 - self.search_share) / self.search_share
+        while self._walked_s < due_s and self._walk(bounds, seed):
+            pass
 
     def walk(self, bounds: Sequence[Bounds | None], walks: int, seed: int) -> None:
         """Take random walks, in each of ``bounds`` in turn, up to a violation; shrink that one."""
-        self.time_share = 1.0
+        self.search_share = 1.0
         self.stopped = ""
-        for number in range(walks):
-            if number % _WALKS_PER_CACHE == 0:
-                self._transitions.clear()
-                models = [(model := self._model(each), Liveness(model)) for each in bounds]
-            memory = max(0, resident_bytes() - self._memory_before)
-            if self.violation or self._poll(Progress(self.walk_steps, 0, 0, memory)):
-                return
-            model, liveness = models[number % len(bounds)]
-            self.bounds = bounds[number % len(bounds)]
-            random = Random(f"{seed} {number}")
-            self.walks += 1
-            if isinstance(model, Space):
-                self._walk_protocol(model, liveness, random)
-            else:
-                self._walk_model(model, liveness, random)
-            self._record_replies(model)
+        while self.walks < walks and self._walk(bounds, seed):
+            pass
+
+    def _walk(self, bounds: Sequence[Bounds | None], seed: int) -> bool:
+        """Take the next walk, unless there is a violation or a limit is reached."""
+        memory = max(0, resident_bytes() - self._memory_before)
+        if self.violation or self._poll(Progress(self.walk_steps, 0, 0, memory)):
+            return False
+        began_s, random = time.monotonic(), Random(f"{seed} {self.walks}")
+        if self.eventually and self.walks % _WALKS_PER_CACHE == 0:
+            self._transitions.clear()
+            self._walked.clear()
+        searched, chosen = self.bounds, bounds[self.walks % len(bounds)]
+        if chosen not in self._walked:
+            self._walked[chosen] = (model := self._model(chosen)), Liveness(model)
+        model, liveness = self._walked[chosen]
+        self.walks += 1
+        if isinstance(model, Space):
+            self._walk_protocol(model, liveness, random)
+        else:
+            self._walk_model(model, liveness, random)
+        self._record_replies(model)
+        self.found_by_walk = self.violation is not None
+        self.bounds = chosen if self.violation or not self.progress.states else searched
+        self._walked_s += time.monotonic() - began_s
+        return True
 
     def check_shared_state(self) -> None:
         """Raise LabError if a variable that the handlers have changed decides what they do."""
@@ -232,7 +259,10 @@ class Searcher:
         total = evolve(progress, states=self._earlier_states + progress.states)
         self.stopped = self._caller_poll(total) or ""
         time_s = self.limits.time_s
-        if time_s is not None and time.monotonic() - self._began_s >= time_s * self.time_share:
+        elapsed_s = time.monotonic() - self._began_s
+        if time_s is not None and elapsed_s >= min(
+            time_s, time_s * self.search_share + self._walked_s
+        ):
             self.stopped = f"the limit of {time_s:g} seconds was reached"
         return self.stopped
 

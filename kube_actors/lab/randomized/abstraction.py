@@ -2,7 +2,7 @@
 
 They come only from what every node shows: its ``Status``, its kinds of message, its writes and its
 replies. They hold no node ID and no number that only grows, so that different runs share them.
-The families follow Mallory (pairs of events) and ModelFuzz (states of the whole group).
+The families follow Mallory (kinds of event) and ModelFuzz (states of the whole group).
 """
 
 from collections.abc import Hashable
@@ -16,7 +16,7 @@ from kube_actors.consensus import Effects, Request, Status
 from kube_actors.lab.randomized.simulator import Simulation
 from kube_actors.simulation.protocol import Packet, message_kind
 
-FAMILIES: Final = {"loss": 5, "risks": 1.5, "election": 2, "step": 2, "pair": 0.5, "group": 0.5}
+FAMILIES: Final = {"loss": 5, "risks": 1.5, "election": 2, "step": 2, "group": 0.5}
 """The families of states, and the share of the variants that each gets."""
 
 
@@ -61,7 +61,6 @@ class _History:
     change_index: int = 0
     """The index of a change of the members that this node has proposed, until it commits that."""
     awaits_commit: bool = False
-    last_write: Step | None = None
 
 
 class Abstraction:
@@ -113,10 +112,6 @@ class Abstraction:
         reach = self.states.setdefault
         moment = (simulation.steps, now_s)
         reach(("step", step), moment)
-        if out.writes or change not in ("", "commit"):
-            if previous := history.last_write:
-                reach(("pair", (previous.cause, previous.change, kind, change)), moment)
-            history.last_write = step
         if change and not self.is_recovering():
             group, risks, losses = self._describe_group()
             if change == "elected":

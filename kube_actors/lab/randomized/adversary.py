@@ -17,11 +17,9 @@ from kube_actors.lab.randomized.abstraction import Abstraction, Step
 from kube_actors.lab.randomized.mix import Mix
 from kube_actors.lab.randomized.simulator import Simulation
 from kube_actors.lab.randomized.swarm import rounded
-from kube_actors.lab.randomized.timeline import Timeline, selector
+from kube_actors.lab.randomized.timeline import Timeline, is_postponement, selector
 from kube_actors.simulation.protocol import MEMBERSHIP, Packet, message_kind
 
-CONTROLLED: Final = ("partition", "hold", "postpone")
-"""The faults that last until the adversary ends them."""
 _HINDERING: Final = ("straggler", "loss", "delay", "disk-slow")
 _NOTABLE: Final = {"elected": 0.8, "truncate": 0.5, "first-commit": 0.3}
 """The share of policies that react to these changes of a status."""
@@ -53,23 +51,15 @@ class Adversary:
         self._acts_at_once = bool(mix.start_s) and random.random() < 0.85
         self._moves = 0
         self._chain: tuple[list[int], list[str]] = ([], [])
-        self._calm_until_s = 0.0
-        self._is_patient = random.random() < 0.7
         self._deferred: dict[int, list[str]] = {}
         self._keeps_late = random.random() < 0.8
-        self._cuts: list[int] = []
-        self._postponed: list[int] = []
-        self._minority: list[int] = []
+        inherited = timeline.open_at(mix.start_s)
+        self._postponed = [at for at in inherited if is_postponement(timeline.entries[at].fault)]
+        self._cuts = [at for at in inherited if at not in self._postponed]
+        self._minority = timeline.minority(self._cuts)
         self._removed: set[str] = set()
-        for position, entry in enumerate(timeline.entries):
-            fault = entry.fault
-            if fault.name in CONTROLLED and entry.end_s > mix.start_s:
-                is_late = is_postponement(fault)
-                (self._postponed if is_late else self._cuts).append(position)
-                if not is_late and isinstance(fault, faults.TargetedFault):
-                    sides = (*fault.targets, *getattr(fault, "peers", ()))
-                    self._minority = min(map(simulation.injector.select, sides), key=len)
-            self._track_members(fault)
+        for entry in timeline.entries:
+            self._track_members(entry.fault)
         simulation.after(mix.start_s + random.uniform(0.3, 2) * policy.dwell_s, self._expire, 0)
         simulation.after(mix.start_s, self._begin)
 
@@ -114,8 +104,6 @@ class Adversary:
         now_s = self._simulation.now_s
         if actions and now_s >= self._rests_until_s.get(step, 0) and random.random() < 0.8:
             if step.change not in _NOTABLE:
-                if "cut" in actions and now_s < self._calm_until_s:
-                    return  # The last cut needs time to take effect.
                 self._rests_until_s[step] = now_s + 2 * random.random() * self._policy.dwell_s
             if step.writes and not step.sent and "cut" not in actions and random.random() < 0.7:
                 self._deferred[node] = actions  # Its messages probably wait for the disk.
@@ -161,8 +149,7 @@ class Adversary:
         random = Random(f"{policy.seed}/{step}")
         if random.random() < _NOTABLE.get(step.change, density):
             return self._draw_actions(random)
-        # A late message does most harm to a node whose role has just changed.
-        return ["release"] if step.change in ("role", "elected") and random.random() < 0.3 else []
+        return []
 
     def _draw_actions(self, random: Random) -> list[str]:
         chances = self._policy.actions
@@ -184,8 +171,6 @@ class Adversary:
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= 0 or self._simulation.now_s < self._busy_until_s:
             return
-        if self._moves >= self._policy.changes and actions != ["release"]:
-            return
         self._busy_until_s = at_s + 0.25 * timeline.slot_s
         if "restart" in actions and self._abstraction.is_recovering() and random.random() < 0.9:
             actions = [action for action in actions if action != "restart"]
@@ -204,16 +189,11 @@ class Adversary:
             self._cuts = [timeline.add(Entry(at_s, cut, remaining_s)) for cut in cuts]
             self._moves += 1
             dwell_s = random.uniform(0.7, 2) * self._policy.dwell_s
-            self._calm_until_s = at_s + self._is_patient * random.uniform(0.3, 0.9) * dwell_s
             self._simulation.after(dwell_s, self._expire, self._moves)
         timeline.end(ended, at_s)
         if "members" in actions and (self._simulation.leader() or random.random() < 0.2):
             for _ in range(1 if random.random() < 0.85 else 2):
                 timeline.add(Entry(at_s, self._draw_change()))
-        if "redeliver" in actions:
-            kind = random.choice(self._policy.messages)
-            replay = faults.Redeliver(selector([subject]), random.choice((1, 2, 8)), message=kind)
-            timeline.add(Entry(at_s, replay))
         if "restart" in actions:
             timeline.add(Entry(at_s, self._draw_restart(subject), timeline.slot_s))
 
@@ -278,15 +258,8 @@ class Adversary:
         elif shape == "rotate":  # The last minority joins a bare majority.
             order.sort(key=lambda node: node in previous)
             size = max((len(ids) - 1) // 2, 1)
-        elif shape == "ahead":  # The nodes that know least must go on alone.
-            hosts = self._simulation.hosts
-            order.sort(key=lambda n: (-hosts[n].status.committed, -hosts[n].status.last_index))
-            size = max((len(ids) - 1) // 2, 1)
         sides = [order[:size], order[size:]]
         self._minority = min(sides, key=len)
-        if random.random() < 0.15:
-            random.shuffle(sides)
-            return [_cut(sides[0], sides[1], holds, one_way=True)]
         cuts = [_cut(sides[0], sides[1], holds, one_way=False)]
         if holds and "postpone" in self._policy.faults:  # A hold spares the messages in flight.
             cuts.insert(0, faults.Postpone(selector(sides[0]), peers=selector(sides[1])))
@@ -326,11 +299,6 @@ class Adversary:
         if "power-loss" in self._policy.faults and random.random() < 0.4:
             return faults.PowerLoss(selector(nodes), random.choice((0.35, 0.5, 0.65)))
         return faults.Kill(selector(nodes))
-
-
-def is_postponement(fault: faults.Fault) -> bool:
-    """Return True for messages that are postponed on their own, and not as part of a cut."""
-    return isinstance(fault, faults.Postpone) and fault.direction == "out"
 
 
 def _cut(sources: list[int], targets: list[int], holds: bool, *, one_way: bool) -> faults.Fault:

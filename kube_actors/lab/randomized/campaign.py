@@ -37,7 +37,7 @@ from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.shrinker import SHRINK_S, Shrinker
 from kube_actors.lab.randomized.simulator import ATTEMPTS_PER_NODE, simulate
 from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults, recovery_s
-from kube_actors.lab.randomized.variants import Branch, draw_variant
+from kube_actors.lab.randomized.variants import Branch, draw_opening, draw_variant
 from kube_actors.lab.stepper import Trace
 from kube_actors.lab.untimed import Subject
 from kube_actors.serialization import checked_as
@@ -46,10 +46,8 @@ _FIRST_SEEDS: Final = 24
 """The seeds of the first round, which has no variants."""
 _ROUND_SEEDS: Final = 2
 _OPENING_SHARE: Final = 0.2
-_FEW_STATES: Final = 100
-"""With fewer states there is little to guide variants, so they get less of the work."""
 _VARIANT_WORK: Final = 2.5
-"""The steps that variants take for each step of a seed."""
+"""The steps that variants take for each step of a seed, if leaders give them states to aim at."""
 _VARIANTS_PER_SEED_MAX: Final = 24
 _BUSY_STEPS: Final = 200
 _EXCUSED_CUTS_MAX: Final = 3
@@ -272,7 +270,7 @@ class _Campaign:
 
     def _variant(self, seed: int) -> _Task:
         if self._random.random() < _OPENING_SHARE and "partition" in self._swarm.names:
-            return self._task(seed, self._swarm.draw_opening(self._random))
+            return self._task(seed, draw_opening(self._random, self._swarm))
         branch = self._corpus.choose()
         return self._task(branch.seed, draw_variant(self._random, branch, self._swarm))
 
@@ -280,7 +278,7 @@ class _Campaign:
         summary = self.summary
         seed_steps = (summary.steps - self._variant_steps) / summary.seeds
         variant_steps = (self._variant_steps + seed_steps / 2 + 1) / (summary.variants + 1)
-        work = _VARIANT_WORK if summary.states >= _FEW_STATES else 0.5
+        work = _VARIANT_WORK if self._profile.elects else 1
         return min(math.ceil(work * seed_steps / variant_steps), _VARIANTS_PER_SEED_MAX)
 
     def _task(self, seed: int, mix: Mix) -> _Task:

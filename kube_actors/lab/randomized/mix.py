@@ -13,12 +13,10 @@ class Rule:
 
     Attributes:
         fault: The name of the fault.
-        trigger: The event that it follows, such as ``write`` or ``send vote``; or ``time``.
-        target: ``subject`` (the node of that event), ``leader``, ``any`` or ``several``. With
-            ``victim``, the rule follows only the events of one node.
+        trigger: It follows a ``step`` of any kind or a ``broadcast``, or it comes with ``time``.
+        target: ``subject`` (the node of that step, or any), ``leader`` or ``several``.
         lasts_s: The mean duration of a fault.
         gap_s: The mean time from the end of a fault until the rule waits for its trigger again.
-        lag_s: The longest time from the trigger to the fault.
         message: The kind of message that ``redeliver`` replays; all if it is empty.
     """
 
@@ -27,7 +25,6 @@ class Rule:
     target: str
     lasts_s: float
     gap_s: float
-    lag_s: float = 0.0
     message: str = ""
 
 
@@ -40,17 +37,22 @@ class Rotation:
 
     Attributes:
         cuts: The faults that cut a minority off: ``partition``, or ``hold`` to deliver late.
-        triggers: The probability with which each event moves the cut.
-        dwell_s: The mean time for which a cut ignores the frequent events.
-        restarts: The probability that the quorum's nodes restart when the cut moves.
+            Without any, the node of each chosen step only restarts.
+        pace: The mean probability with which a step moves the cut.
+        dwell_s: The mean time after which the cut moves in any case.
+        isolates: The probability that the node of that step is cut off, instead of those it told.
+        restarts: The probability that the nodes in both quorums restart when the cut moves.
         restart_faults: The faults that restart them.
+        any_step: The cut may also move after a step that sends nothing to other nodes.
     """
 
     cuts: tuple[str, ...]
-    triggers: Mapping[str, float]
+    pace: float
     dwell_s: float
+    isolates: float
     restarts: float
     restart_faults: tuple[str, ...]
+    any_step: bool
 
 
 @frozen
@@ -63,11 +65,9 @@ class Policy:
         actions: The probability that a reaction includes each action.
         shapes: The shapes of network among which it chooses.
         slow_kind: A kind of message that is very late throughout, or empty.
-        changes: The number of times that it changes the network.
         holds: The share of cuts that deliver their messages late instead of losing them.
         dwell_s: The usual time after which it changes the network in any case.
         faults: The names of the faults that it may use.
-        messages: The protocol's kinds of message.
     """
 
     seed: int
@@ -76,10 +76,8 @@ class Policy:
     holds: float
     dwell_s: float
     faults: Collection[str]
-    messages: tuple[str, ...]
     shapes: tuple[str, ...]
     slow_kind: str = ""
-    changes: int = 100
 
 
 @frozen

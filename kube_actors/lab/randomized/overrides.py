@@ -31,7 +31,7 @@ def with_overrides(schedule: Schedule, **changes: Any) -> Schedule:
 
 def apply_overrides(setup: Setup, overrides: RunSetup) -> Setup:
     """Replace the settings that ``overrides`` has. Raises LabError."""
-    plain = ("nodes", "clients", "keys", "duration_s", "timeout_s", "reads")
+    plain = ("nodes", "clients", "keys", "duration_s", "timeout_s", "reads", "cas")
     changes = {name: value for name in plain if (value := getattr(overrides, name))}
     for name in ("link_s", "disk_s", "think_s"):
         if longest_s := getattr(overrides, name):

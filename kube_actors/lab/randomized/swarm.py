@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 from kube_actors import faults
 from kube_actors.consensus import LabError, Node
 from kube_actors.lab.randomized.calibration import Profile
-from kube_actors.lab.randomized.mix import Mix, Policy, Rotation, Rule
+from kube_actors.lab.randomized.mix import Mix, Rotation, Rule
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.workloads import is_register
 from kube_actors.simulation.protocol import MEMBERSHIP
@@ -33,23 +33,14 @@ PERMANENT: Final = ("destroy", "corrupt-log", "corrupt-write", "misdirected-writ
 """The faults that take a node out for good. A seed aims them all at one node."""
 _ONLY_SCHEDULED: Final = ("residual-delay", "residual-latency", "operations", "setup")
 """Never generated. Other faults outside ``GROUPS`` must be named, as few protocols take them."""
-HAZARDS: Final = ("unsynced-send", "batch", "truncate", "stale-write", "rare")
-"""Events after which a node is likely to have promised more than it has kept."""
 SIZES: Final = ("nodes", "clients", "keys", "duration_s")
 
 _WEIGHTS: Final = {name: weight for group in GROUPS.values() for name, weight in group.items()}
-_TRIGGERS: Final = {"time": 6, "send": 5, "receive": 2, "rare": 4, "write": 1, "reply": 2}
-_LEADER_TRIGGERS: Final = {"elected": 2, "first-commit": 2}
-_SHAPES: Final[tuple[tuple[str, ...], ...]] = (
-    ("subject",),
-    ("subject", "rotate"),
-    ("leader", "rotate"),
-    ("ahead", "ahead", "any"),
-    ("leader", "split"),
-    ("subject", "split", "split"),
-    ("subject", "any", "heal"),
-    ("subject", "leader", "rotate", "split", "any", "links", "heal"),
-)
+_ROTATION_SHARE: Final = 0.7
+"""Most seeds move a minority, which finds the most bugs for its cost."""
+_REPLAY_SHARE: Final = 0.3
+_ELECTIONS_SHARE: Final = 0.4
+"""Of the other seeds, these keep replacing the leader: a wrong clock alone breaks no lease."""
 _LASTING_CUT_SHARE: Final = 0.25
 _FAULTY_SHARE: Final = 0.9
 _RECOVERY_TIMEOUTS: Final = 100
@@ -125,101 +116,32 @@ class Swarm:
     def draw_mix(self, seed: int) -> Mix:
         """Draw the mix of a seed."""
         random = Random(f"mix/{seed}")
-        ending = Random(f"ending/{seed}")
-        overrides = self._draw_overrides(random)
-        if overrides.nodes == 5 and self.profile.takes_four and ending.random() < 0.4:
-            overrides = evolve(overrides, nodes=4)
+        overrides = self.draw_overrides(random)
+        mix, profile, names = self.plain(overrides, random), self.profile, self.names
         nodes = overrides.nodes or self.setup.nodes
-        return _with_rules(self._plain(overrides, ending), random, self.profile, nodes, self.names)
+        can_cut = "partition" in names and nodes > 2
+        if random.random() < _ROTATION_SHARE and (can_cut or "kill" in names):
+            mix = evolve(mix, rotation=_draw_rotation(random, profile, names, can_cut))
+            # Faults that must be asked for are wanted in every style.
+            asked = [name for name in names if name not in _WEIGHTS]
+            rules = _draw_rules(random, profile, asked, count=random.randrange(2))
+        else:
+            mix = evolve(mix, background=_draw_background(random, profile, nodes, names))
+            rules = _draw_recurring(random, profile, names)
+        if "redeliver" in names and profile.messages and random.random() < _REPLAY_SHARE:
+            rules.append(_draw_replay(random, profile))
+        return evolve(mix, rules=tuple(rules))
 
-    def _plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
+    def plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
+        """Return a mix with these settings, and no faults but perhaps a lasting cut."""
         end_s = round(_FAULTY_SHARE * (overrides.duration_s or self.setup.duration_s), 6)
         has_cut = self.draw_ends_with_cut(random)
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
 
-    def draw_opening(self, random: Random) -> Mix:
-        """Draw a short variant with settings of its own, and the adversary from its start."""
-        overrides = self._draw_overrides(random)
-        policy = self.draw_policy(random)
-        # Two changes of an even group can have majorities that do not intersect.
-        even_share = 0.7 if "members" in policy.actions else 0.15
-        if self.profile.takes_four and random.random() < even_share:
-            overrides = evolve(overrides, nodes=4)
-        if self.has_short_runs:
-            timeouts = 10 if self.profile.elects else 7
-            overrides = evolve(overrides, duration_s=rounded(timeouts * self.scale_s))
-        mix = evolve(self._plain(overrides, random), variant=random.randrange(1, 2**32))
-        nodes = overrides.nodes or self.setup.nodes
-        background = _draw_background(random, self.profile, nodes, self.names, share=0.4)
-        if self.has_short_runs and self.profile.elects and policy.dwell_s < mix.timeout_s / 2:
-            mix = self._with_burst(mix)
-        elif overrides.think_s and not self.profile.elects and random.random() < 0.7:
-            # Without a leader, a few concurrent requests cause many rounds, and idling is free.
-            think_s = rounded(random.choice((2, 5)) * self.scale_s)
-            mix = evolve(mix, overrides=evolve(overrides, think_s=think_s))
-        return evolve(mix, background=background, policy=policy)
-
-    def _with_burst(self, mix: Mix) -> Mix:
-        """Make a run brief and its writes concurrent, as far as those settings are drawn."""
-        burst = {"clients": 5, "reads": 0.2, "think_s": rounded(0.1 * mix.timeout_s)}
-        changes: dict[str, Any] = {
-            name: value for name, value in burst.items() if getattr(mix.overrides, name)
-        }
-        if self.setup.route == "random":
-            changes["to_leaders"] = 0.9
-        duration_s = rounded(6 * self.scale_s)
-        overrides = evolve(mix.overrides, **changes, duration_s=duration_s)
-        return evolve(mix, overrides=overrides, faults_end_s=round(_FAULTY_SHARE * duration_s, 6))
-
-    def draw_policy(self, random: Random, members_share: float = 0.4) -> Policy:
-        """Draw the habits of an adversary; ``members_share`` of them change the members."""
-        pick = random.choice
-        profile = self.profile
-        names = {*self.names} - ({"postpone"} if self.setup.ordered else set())
-        actions = {"cut": pick((0.3, 0.6, 0.9))}
-        if "postpone" in names:
-            actions |= {"postpone": pick((0, 0.3, 0.6)), "release": pick((0.2, 0.5))}
-        if "kill" in names:
-            actions["restart"] = pick((0, 0, 0.2, 0.5))
-        if "redeliver" in names and profile.messages:
-            actions["redeliver"] = pick((0, 0, 0.3))
-        # Without a leader, the node that has just acted is the only one that stands out.
-        shapes = pick(_SHAPES if profile.elects else (*_SHAPES[:2] * 3, _SHAPES[-1]))
-        # A protocol that some crashes stop for good keeps state in memory, which restarts test.
-        restarts_share = (0.25 if profile.elects else 0.1) if self.node.recovers else 0.6
-        if names & {*MEMBERSHIP} and random.random() < members_share:
-            shapes = pick((shapes, ("subject", "split"), ("subject", *["split"] * 4)))
-            actions = pick((actions | {"members": 0.5}, *[{"cut": 0.9, "members": 0.9}] * 2))
-        elif {"kill", "postpone"} <= names and random.random() < restarts_share:
-            actions = {"cut": 0.2, "restart": 0.7, "release": 0.4}
-            shapes = shapes if self.node.recovers else ("any",)
-        has_slow_kind = "straggler" in names and random.random() < (0.15 if profile.elects else 0.8)
-        requests = [kind for kind in profile.messages if kind not in profile.acknowledgements]
-        kinds = [*profile.messages, *requests, *requests]
-        policy = Policy(
-            seed=random.getrandbits(32),
-            density=pick((0.02, 0.06, 0.2) if profile.elects else (0.1, 0.25, 0.5)),
-            actions=actions,
-            holds=pick((0, 0, 0.3, 0.8)) if "hold" in names else 0,
-            dwell_s=profile.timeout_s * pick((1, 1.5, 2) if profile.elects else (0.5, 1.5, 2.5)),
-            faults=frozenset(names),
-            messages=profile.messages,
-            shapes=shapes,
-            slow_kind=pick(kinds) if has_slow_kind and kinds else "",
-        )
-        # Links may flap faster than any timer notices.
-        flaps_share = 0.27 if profile.elects and self.node.recovers else 0.08
-        if "hold" in names and "members" not in actions and random.random() < flaps_share:
-            dwell_s = pick((0.08, 0.15)) * profile.timeout_s
-            flapping = evolve(policy, shapes=("links",), actions={"cut": 1}, slow_kind="")
-            return evolve(flapping, dwell_s=dwell_s, holds=0.8, density=0.02)
-        return policy
-
-    def draw_transient_rules(self, random: Random) -> tuple[Rule, ...]:
-        """Draw the rules of a variant, which must not take out a further node for good."""
+    def draw_transient_rule(self, random: Random) -> tuple[Rule, ...]:
+        """Draw the rule of a variant, which must not take out a further node for good."""
         names = [name for name in self.names if name not in PERMANENT]
-        count = int(random.random() < 0.2 or "partition" not in names)
-        return tuple(_draw_rules(random, self.profile, names, count))
+        return tuple(_draw_rules(random, self.profile, names, count=1))
 
     def draw_ends_with_cut(self, random: Random) -> bool:
         """Decide on a lasting cut, for a protocol that replaces its leaders and loses no node."""
@@ -229,7 +151,8 @@ class Swarm:
         is_fit = is_fit and is_register(self.node, self.setup.workload)  # Final reads need all.
         return len(self.names) == 1 or (is_fit and random.random() < _LASTING_CUT_SHARE)
 
-    def _draw_overrides(self, random: Random) -> faults.RunSetup:
+    def draw_overrides(self, random: Random) -> faults.RunSetup:
+        """Draw the settings that the user has left open."""
         node, setup, default = self.node, self.setup, Setup()
         settings = {}
         for name, value in _draw_settings(random, self.profile).items():
@@ -238,6 +161,8 @@ class Swarm:
                 settings[name] = value
         if setup.route == "random" and self.profile.elects:
             settings["to_leaders"] = random.choice((0.0, 0.7, 0.9))
+        if "reads" not in settings or "cas" not in node.functions:
+            settings.pop("cas", None)
         return faults.RunSetup(
             **settings,
             recovery_s=recovery_s(node, self.profile),
@@ -245,87 +170,45 @@ class Swarm:
         )
 
 
-def _with_rules(
-    mix: Mix, random: Random, profile: Profile, nodes: int, names: Collection[str]
-) -> Mix:
-    """Add recurring faults to a mix: a moving minority, races, or a few of any kind."""
+def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) -> list[Rule]:
+    """Draw a few recurring faults of any kind."""
     unit_s = profile.timeout_s
-    style = random.random()
-    rotation = None
-    rules = []
-    rotation_share = 0.58 if profile.elects else 0.4
-    if style < rotation_share and "partition" in names and nodes > 2:
-        background = _draw_background(random, profile, nodes, names, share=0.4)
-        rotation = _draw_rotation(random, profile, names)
-        rules = _draw_rules(random, profile, names, count=random.choice((0, 0, 1)))
-    elif style < 0.7 and {"kill", "straggler"} <= {*names}:
-        background, rules = _draw_races(random, profile)
-    else:
-        background = _draw_background(random, profile, nodes, names, share=1.0)
-        rules = _draw_rules(random, profile, names, count=random.choice((1, 2, 2, 3)))
-        if "partition" in names and random.random() < 0.4:  # Keeps elections coming.
-            rules.append(Rule("partition", "time", "leader", lasts_s=1.5 * unit_s, gap_s=unit_s))
-        elif rules and all(rule.trigger != "time" for rule in rules):  # Events may never come.
-            rules.append(
-                Rule(rules[0].fault, "time", "leader", lasts_s=1.5 * unit_s, gap_s=3 * unit_s)
-            )
-    if "redeliver" in names and profile.messages and random.random() < 0.3:
-        rules.append(_draw_replay(random, profile))
-    return evolve(mix, background=background, rules=tuple(rules), rotation=rotation)
+    rules = _draw_rules(random, profile, names, count=random.choice((1, 2, 2, 3)))
+    if "partition" in names and random.random() < _ELECTIONS_SHARE:
+        rules.append(Rule("partition", "time", "leader", lasts_s=1.5 * unit_s, gap_s=unit_s))
+    elif rules and all(rule.trigger != "time" for rule in rules):  # Steps may never come.
+        rules.append(evolve(rules[0], trigger="time", gap_s=3 * unit_s))
+    return rules
 
 
-def _draw_rotation(random: Random, profile: Profile, names: Collection[str]) -> Rotation:
-    """Draw a moving partition: the events that move it, how long it stays, and its restarts."""
+def _draw_rotation(
+    random: Random, profile: Profile, names: Collection[str], can_cut: bool
+) -> Rotation:
+    """Draw a moving minority, or only its restarts. An election takes more steps than a round."""
     pick = random.choice
-    triggers = {event: pick((0, 0.5, 0.9)) for event in HAZARDS}
-    triggers |= {"rare": pick((0, 0, 0.1)), "reply": pick((0, 0.1, 0.5))}
-    triggers |= {"elected": pick((0, 0, 0.4)), "first-commit": pick((0, 0.4, 0.8))}
-    if profile.messages:
-        triggers[f"send {pick(profile.messages)}"] = pick((0, 0.1, 0.4))
-    cuts = pick((("partition",), ("partition",), ("partition", "hold"), ("hold",)))
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
+    # Without a leader, a lost message only costs a retry, but a late one meets a newer round.
+    holding = [("hold",)] * (1 if profile.elects else 4)
+    cuts = pick((*holding, ("hold", "partition"), ("partition",)))
+    restarts = pick((0, 0.5, 0.5, 1, 1)) if restart_faults else 0
     return Rotation(
-        cuts=cuts if "hold" in names else ("partition",),
-        triggers=triggers,
-        dwell_s=pick((0.1, 1, 2)) * profile.timeout_s * (1 if profile.elects else 0.4),
-        restarts=pick((0, 0.5, 0.9)) if restart_faults else 0,
-        restart_faults=restart_faults,
+        cuts=(cuts if "hold" in names else ("partition",)) if can_cut else (),
+        pace=pick((0.015, 0.05, 0.05, 0.15) if profile.elects else (0.1, 0.2)),
+        dwell_s=pick((1, 2, 3)) * profile.timeout_s,
+        isolates=pick((0, 0.5) if profile.elects else (0, 0, 0.5)),
+        restarts=restarts if can_cut else 1,
+        restart_faults=pick((restart_faults[:1], restart_faults)),
+        any_step=profile.elects or not can_cut,
     )
-
-
-def _draw_races(random: Random, profile: Profile) -> tuple[tuple[faults.Fault, ...], list[Rule]]:
-    """Let proposers compete on a slow network, while nodes restart right after they acknowledge."""
-    pick = random.choice
-    unit_s = profile.timeout_s
-    delay_s = rounded(pick((0.3, 0.6, 1.2)) * unit_s * (1 if profile.elects else 0.3))
-    requests = [kind for kind in profile.messages if kind not in profile.acknowledgements]
-    request_kind = pick(requests or [""])
-    kind = pick(("", request_kind))  # "" delays every kind of message.
-    background = (faults.Straggler("node/*", pick((0.5, 1.0)), delay_s, message=kind),)
-    target = pick(("subject", "victim"))
-    ack_triggers = [f"send {kind}" for kind in profile.acknowledgements] or ["rare"]
-    rules = [
-        Rule("kill", trigger, target, lasts_s=0.002 * unit_s, gap_s=0.002 * unit_s)
-        for trigger in random.sample(ack_triggers, (len(ack_triggers) + 1) // 2)
-    ]
-    if profile.elects:
-        brief_s = 0.01 * unit_s
-        rules.append(
-            Rule("kill", "elected", "subject", lasts_s=brief_s, gap_s=brief_s, lag_s=3 * unit_s)
-        )
-    return background, rules
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
     """Answer a node's new round with the responses to an old one, or replay old requests."""
-    pick = random.choice
     unit_s = profile.timeout_s
+    trigger, kinds = "broadcast", profile.acknowledgements
     if random.random() < 0.3:
-        return Rule("redeliver", "time", "any", unit_s, unit_s / 2, message=pick(profile.messages))
-    trigger = pick(("broadcast", "broadcast", "elected")) if profile.elects else "broadcast"
-    lag_s = 0.3 * unit_s if trigger == "elected" else 0.0
-    kind = pick(profile.acknowledgements)
-    return Rule("redeliver", trigger, "subject", unit_s, unit_s / 2, lag_s, kind)
+        trigger, kinds = "time", profile.messages
+    return Rule("redeliver", trigger, "subject", unit_s, unit_s / 2, random.choice(kinds))
 
 
 def _draw_rules(random: Random, profile: Profile, names: Collection[str], count: int) -> list[Rule]:
@@ -341,72 +224,57 @@ def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
     unit_s = profile.timeout_s
     pick = random.choice
     link_s = min(unit_s / 20, 0.01)
+    larger = pick((4, 5)) if profile.takes_four else 5
     settings = {
-        "nodes": pick((3, 3, 3, 3, 5)) if profile.takes_five else 0,
+        "nodes": pick((3, 3, 3, 3, larger)) if profile.takes_five else 0,
         "clients": pick((2, 3, 3, 5)),
         "keys": pick((1, 1, 1, 1, 2, 3)),
         "duration_s": rounded(pick((15, 30, 30)) * max(unit_s, profile.response_s)),
         "link_s": rounded(link_s * pick((0.3, 1, 1))),
         "disk_s": rounded(link_s * pick((0.1, 0.5, 1))),
-        "think_s": rounded(unit_s * pick((0.1, 0.3, 0.6, 1.5)) * (1 if profile.elects else 0.4)),
-        "timeout_s": rounded(unit_s * pick((0.7, 1, 2)) + 4 * profile.response_s),
-        "reads": pick((0.2, 0.5, 0.5, 0.7)),
+        "think_s": rounded(unit_s * pick((0.1, 0.3, 0.6, 1.5))),
+        "timeout_s": rounded(unit_s * pick((1, 2, 4)) + 4 * profile.response_s),
+        "reads": (reads := pick((0.3, 0.3, 0.5, 0.7))),
+        # A write hides a lost update, which a compare-and-set shows.
+        "cas": rounded((1 - reads) * pick((0.3, 0.8))),
     }
     if not profile.takes_keys:
         del settings["keys"]
-    if unit_s >= 0.1 and random.random() < 0.2:
-        del settings["link_s"]  # The default has a long tail.
     return settings
 
 
 def _draw_background(
-    random: Random, profile: Profile, nodes: int, names: Collection[str], share: float
+    random: Random, profile: Profile, nodes: int, names: Collection[str]
 ) -> tuple[faults.Fault, ...]:
-    """Draw the faults that last for the whole faulty phase; ``share`` scales their chances."""
+    """Draw the faults that last for the whole faulty phase."""
     pick = random.choice
     all_nodes = "node/*"
-    one_node = f"node/{random.randint(1, nodes)}"
+    slow_disks = pick((all_nodes, all_nodes, f"node/{random.randint(1, nodes)}"))
+    kind = pick(profile.messages or ("",))
 
     def time_s(*timeouts: float) -> float:
         return rounded(pick(timeouts) * profile.timeout_s)
 
-    def slow_kind() -> faults.Fault:
-        kind = pick(profile.messages or ("",))
-        return faults.Straggler(all_nodes, pick((0.3, 0.6, 0.9)), time_s(0.5, 1.5, 4), message=kind)
-
-    replay = faults.Straggler(all_nodes, pick((0.05, 0.3)), time_s(0.3, 2, 8), duplicate=True)
-    candidates = (
-        (0.35, faults.Straggler(all_nodes, pick((0.1, 0.3, 0.6)), time_s(0.3, 1, 4))),
-        (0.3, slow_kind()),
-        (0.2, slow_kind()),
-        (0.25 / share if "duplicate" in names else 0, replay),
-        (0.1, faults.Duplicate(all_nodes, pick((0.1, 0.4)))),
-        (0.25, faults.Loss(all_nodes, pick((0.03, 0.1, 0.3)))),
-        (0.2, faults.Jitter(min(time_s(0.1, 0.3), 10))),
-        (
-            0.25 / share,
-            faults.DiskSlow(pick((all_nodes, all_nodes, one_node)), time_s(0.05, 0.15, 0.4)),
-        ),
-    )
-    return tuple(
-        fault
-        for chance, fault in candidates
-        if random.random() < share * chance and fault.name in names
-    )
+    candidates = [
+        faults.Straggler(all_nodes, pick((0.1, 0.3, 0.6)), time_s(0.3, 1, 4)),
+        faults.Straggler(all_nodes, pick((0.3, 0.9)), time_s(0.5, 1.5, 4), message=kind),
+        faults.Duplicate(all_nodes, pick((0.1, 0.4))),
+        faults.Loss(all_nodes, pick((0.03, 0.1, 0.3))),
+        faults.DiskSlow(slow_disks, time_s(0.05, 0.15, 0.4)),
+    ]
+    if "duplicate" in names:
+        late_s = time_s(0.3, 2, 8)
+        candidates.append(faults.Straggler(all_nodes, pick((0.05, 0.3)), late_s, duplicate=True))
+    return tuple(fault for fault in candidates if not random.randrange(3) and fault.name in names)
 
 
 def _draw_rule(random: Random, name: str, profile: Profile) -> Rule:
     """Draw a trigger, a target and the timing for the fault ``name``."""
     pick = random.choice
     unit_s = profile.timeout_s
-    triggers = _TRIGGERS | (_LEADER_TRIGGERS if profile.elects else {})
-    (trigger,) = random.choices([*triggers], [*triggers.values()])
-    if trigger in ("send", "receive"):
-        trigger = f"{trigger} {pick(profile.messages)}" if profile.messages else "time"
-    target = pick(("subject",) * 5 + ("leader", "several"))
-    if trigger == "time":
-        target = pick(("leader", "leader", "any", "any", "several"))
+    trigger = pick(("time", "step", "step"))
+    target = pick(("subject", "subject", "subject", "leader", "several"))
     stops_node = name in ("kill", "power-loss", "crash-in-write")
     duration = pick((0.01, 0.01, 0.01, 0.3, 1.5) if stops_node else (0.5, 1.5, 1.5, 3))
-    gap = pick((0.1, 0.5, 2) if target == "subject" else (0.3, 1, 3))
-    return Rule(name, trigger, target, duration * unit_s, gap * unit_s, pick((0, 0, 0.1)) * unit_s)
+    gap = pick((0.2, 1, 3))
+    return Rule(name, trigger, target, duration * unit_s, gap * unit_s)

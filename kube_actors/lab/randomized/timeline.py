@@ -4,15 +4,22 @@ import math
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from kube_actors.faults import Entry
+from kube_actors.faults import Entry, Fault, Postpone, TargetedFault
 from kube_actors.lab.randomized.simulator import Simulation
 
+CONTROLLED: Final = ("partition", "hold", "postpone")
+"""The faults that last until their source ends them."""
 _FAULTS_MAX: Final = 400
 
 
 def selector(nodes: Iterable[int]) -> str:
     """Return the selector of some nodes."""
     return ",".join(f"node/{node}" for node in sorted(nodes))
+
+
+def is_postponement(fault: Fault) -> bool:
+    """Return True for messages that are postponed on their own, and not as part of a cut."""
+    return isinstance(fault, Postpone) and fault.direction == "out"
 
 
 def time_digits(timeout_s: float) -> int:
@@ -35,12 +42,26 @@ class Timeline:
         self.slot_s = 10.0**-self.digits
         self.entries = list(entries)
 
-    def next_slot(self, lag_s: float = 0.0) -> tuple[float, float]:
+    def next_slot(self) -> tuple[float, float]:
         """Return a round time just ahead, and how long a fault may last from then on."""
-        at_s = round(self._simulation.now_s + self.slot_s + lag_s, self.digits)
+        at_s = round(self._simulation.now_s + self.slot_s, self.digits)
         if len(self.entries) >= _FAULTS_MAX:
             return at_s, 0.0
         return at_s, round(self.end_s - at_s, self.digits)
+
+    def open_at(self, time_s: float) -> list[int]:
+        """Return the positions of the ``CONTROLLED`` faults that go on after a time."""
+        entries = enumerate(self.entries)
+        return [at for at, e in entries if e.fault.name in CONTROLLED and e.end_s > time_s]
+
+    def minority(self, positions: Iterable[int]) -> list[int]:
+        """Return the smaller side of the last cut among some faults, if there is one."""
+        for position in sorted(positions, reverse=True):
+            fault = self.entries[position].fault
+            if isinstance(fault, TargetedFault) and not is_postponement(fault):
+                sides = (*fault.targets, *getattr(fault, "peers", ()))
+                return min(map(self._simulation.injector.select, sides), key=len)
+        return []
 
     def add(self, entry: Entry) -> int:
         """Plan a fault, and return its position."""
