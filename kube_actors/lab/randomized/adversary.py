@@ -16,7 +16,7 @@ from kube_actors.faults import Entry
 from kube_actors.lab.randomized.abstraction import Abstraction, Step
 from kube_actors.lab.randomized.mix import Mix
 from kube_actors.lab.randomized.simulator import Simulation
-from kube_actors.lab.randomized.swarm import rounded
+from kube_actors.lab.randomized.swarm import slow
 from kube_actors.lab.randomized.timeline import Timeline, is_postponement, selector
 from kube_actors.simulation.protocol import MEMBERSHIP, Packet, message_kind
 
@@ -66,8 +66,7 @@ class Adversary:
     def _begin(self) -> None:
         at_s, remaining_s = self._timeline.next_slot()
         if (kind := self._policy.slow_kind) and remaining_s > 0 and self._busy_until_s < math.inf:
-            fault = faults.Straggler("node/*", 1.0, rounded(20 * self._unit_s), message=kind)
-            self._timeline.add(Entry(at_s, fault, remaining_s))
+            self._timeline.add(Entry(at_s, slow(kind, self._unit_s), remaining_s))
         if "release" in self._policy.actions:
             self._simulation.after(self._random.random() * self._unit_s, self._release_in_time)
 

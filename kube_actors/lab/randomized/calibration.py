@@ -35,6 +35,8 @@ class Profile:
         takes_keys: It also works with several keys.
         takes_four: It also works with four nodes.
         left_out: A sentence for each size that a probe ruled out, or violation that one saw.
+        announcements: Without a leader, the kinds that often go out with a reply to a client,
+            such as a commit. While those are late, other nodes must reach the same decision anew.
     """
 
     timeout_s: float
@@ -46,6 +48,7 @@ class Profile:
     takes_keys: bool = False
     takes_four: bool = False
     left_out: tuple[str, ...] = ()
+    announcements: tuple[str, ...] = ()
 
 
 def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> Profile:
@@ -69,6 +72,7 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
         if probe.violation
         else []
     )
+    announcements = [kind for kind in kinds if 3 * probe.with_replies[kind] > probe.kinds[kind]]
     return Profile(
         timeout_s,
         response_s,
@@ -79,6 +83,7 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
         takes_four=takes_four,
         takes_keys=takes_keys,
         left_out=(*sizes.left_out, *seen),
+        announcements=() if probe.failovers_s else tuple(announcements),
     )
 
 
@@ -171,6 +176,7 @@ class _Probe(Watcher):
         self.responses_s: dict[str, list[float]] = {}
         self.first_reply_s = 0.0
         self.kinds: Counter[str] = Counter()
+        self.with_replies: Counter[str] = Counter()
         self.responses: set[str] = set()
         self.violation = self._simulation.run(Schedule(), self).violation
 
@@ -183,7 +189,10 @@ class _Probe(Watcher):
         """Sample message kinds, timers and response times; end the run once there are enough."""
         simulation = self._simulation
         now_s = self._simulation.now_s
-        self.kinds.update(message_kind(message) for target, message in out.sends if target != node)
+        sent = [message_kind(message) for target, message in out.sends if target != node]
+        self.kinds.update(sent)
+        if out.replies:
+            self.with_replies.update(sent)
         if len(out.sends) == 1 and simulation.hosts[node].status.role != "leader":
             self.responses.add(message_kind(out.sends[0][1]))
         for name, after_s in out.timers.items():

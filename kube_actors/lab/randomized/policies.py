@@ -49,9 +49,6 @@ def _draw_general(random: Random, swarm: Swarm) -> Policy:
         actions |= {"postpone": pick((0, 0.3, 0.6)), "release": pick((0.2, 0.5))}
     if "kill" in names:
         actions["restart"] = pick((0, 0, 0.2, 0.5))
-    # Without a leader, only a step that is missing for long makes other nodes take over.
-    requests = [kind for kind in profile.messages if kind not in profile.acknowledgements]
-    has_slow_kind = "straggler" in names and requests and not profile.elects
     return Policy(
         seed=random.getrandbits(32),
         density=pick((0.02, 0.06, 0.2) if profile.elects else (0.1, 0.25, 0.5)),
@@ -60,5 +57,5 @@ def _draw_general(random: Random, swarm: Swarm) -> Policy:
         dwell_s=profile.timeout_s * pick((1, 1.5, 2)),
         faults=frozenset(names),
         shapes=pick((("subject",), ("subject", "rotate"), ("leader", "rotate"), _SHAPES)),
-        slow_kind=pick((*requests, "")) if has_slow_kind else "",
+        slow_kind=swarm.draw_slow_kind(random),
     )

@@ -86,6 +86,11 @@ def rounded(value: float) -> float:
     return float(f"{value:.2g}")
 
 
+def slow(kind: str, timeout_s: float) -> faults.Fault:
+    """Return the fault that makes all messages of one kind very late."""
+    return faults.Straggler("node/*", 1.0, rounded(20 * timeout_s), message=kind)
+
+
 @frozen
 class Swarm:
     """Draws the mixes of a campaign from the faults ``names``; of ``SIZES``, those in ``vary``."""
@@ -122,6 +127,8 @@ class Swarm:
         can_cut = "partition" in names and nodes > 2
         if random.random() < _ROTATION_SHARE and (can_cut or "kill" in names):
             mix = evolve(mix, rotation=_draw_rotation(random, profile, names, can_cut))
+            if kind := self.draw_slow_kind(random):
+                mix = evolve(mix, background=(slow(kind, profile.timeout_s),))
             # Faults that must be asked for are wanted in every style.
             asked = [name for name in names if name not in _WEIGHTS]
             rules = _draw_rules(random, profile, asked, count=random.randrange(2))
@@ -137,6 +144,11 @@ class Swarm:
         end_s = round(_FAULTY_SHARE * (overrides.duration_s or self.setup.duration_s), 6)
         has_cut = self.draw_ends_with_cut(random)
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
+
+    def draw_slow_kind(self, random: Random) -> str:
+        """In half of the runs, draw an announcement that is very late; otherwise return ""."""
+        kinds = self.profile.announcements if "straggler" in self.names else ()
+        return random.choice(kinds) if kinds and random.randrange(2) else ""
 
     def draw_transient_rule(self, random: Random) -> tuple[Rule, ...]:
         """Draw the rule of a variant, which must not take out a further node for good."""
