@@ -20,7 +20,7 @@ from kube_actors.lab.randomized.calibration import Profile
 from kube_actors.lab.randomized.nemesis import Trial, run_mix
 from kube_actors.lab.randomized.promises import unpromised
 from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
-from kube_actors.lab.randomized.variants import Branch, draw_variant
+from kube_actors.lab.randomized.variants import Branch, draw_opening, draw_variant
 
 
 def test_corpus_prefers_rare_states_and_cheap_ways_to_them() -> None:
@@ -40,7 +40,7 @@ def test_variant_repeats_the_start_of_its_parent_and_replays_from_its_schedule(s
     profile = Profile(0.2, 0.02, ("append", "voted"), ("voted",), elects=True, takes_five=False)
     # A variant may insert a loss before its branch.
     swarm = Swarm(Raft, profile, setup, sorted({*enabled_faults(Raft, ())} - {"loss"}), SIZES)
-    mix = swarm.draw_opening(random)
+    mix = draw_opening(random, swarm)
     trial = run_mix(protocol, seed, mix, setup)
     for _ in range(2):
         parent = trial

@@ -23,15 +23,15 @@ FIRST_SEED = {
 }
 """For each mutant, a seed whose ``random_schedule`` kills it, and the violated invariant."""
 CAMPAIGN_SEED = {
-    "abd/no-write-back": 13,
-    "abd/no-recovery": 1,
+    "abd/no-write-back": 14,
+    "abd/no-recovery": 0,
     "multi-paxos/ignores-promises": 0,
     "multi-paxos/forgets-accepted": 0,
-    "primary-backup": 1,
-    "primary-backup/backup-reads": 1,
-    "raft/local-reads": 3,
+    "primary-backup": 2,
+    "primary-backup/backup-reads": 0,
+    "raft/local-reads": 6,
     "raft/no-sync": 4,
-    "viewstamped/keeps-own-log": 0,
+    "viewstamped/keeps-own-log": 8,
     "viewstamped/no-recovery": 0,
 }
 """The seed at which ``kube-actors lab run NAME`` finds each mutant, with the same invariant."""

@@ -1,6 +1,7 @@
 """Generated campaigns: their time scale, their replay, the progress check and shrinking."""
 
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -23,7 +24,7 @@ from kube_actors.lab import (
 )
 from kube_actors.lab.randomized import faults_of
 from kube_actors.lab.randomized.calibration import Profile, calibrate
-from kube_actors.lab.randomized.mix import Mix, Rule
+from kube_actors.lab.randomized.mix import Mix, Rotation, Rule
 from kube_actors.lab.randomized.nemesis import run_mix
 from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults
@@ -104,10 +105,10 @@ def test_every_fault_can_be_generated_by_name() -> None:
         assert [*run_mix(load_protocol(Node), 0, mix, setup).outcome.evidence.injected] == [name]
 
 
-def test_nemesis_injects_a_fault_right_after_its_trigger_event() -> None:
-    rule = Rule("kill", "send promise", "subject", 0.01, 0.01)
-    setup = Setup(duration_s=1)
-    trial = run_mix(PAXOS, 0, Mix(faults.RunSetup(), (), (rule,), None, 0.3, 1), setup)
+def test_nemesis_injects_a_fault_right_after_a_rare_kind_of_step() -> None:
+    rule = Rule("kill", "step", "subject", 0.01, 0.01)
+    setup = Setup(duration_s=4)
+    trial = run_mix(PAXOS, 0, Mix(faults.RunSetup(), (), (rule,), None, 0.3, 4), setup)
     messages = replay(PAXOS, 0, trial.schedule, setup).recording.messages
     promises = [message for message in messages if message.kind == "promise"]
     assert any(
@@ -115,6 +116,50 @@ def test_nemesis_injects_a_fault_right_after_its_trigger_event() -> None:
         for entry in trial.schedule.entries
         for promise in promises
     )
+
+
+def rotated(protocol, nodes, cuts):
+    rotation = Rotation(cuts, 0.1, 0.3, 0, 1, ("kill",), any_step=False)
+    mix = Mix(faults.RunSetup(), (), (), rotation, 0.1, 0.5)
+    trial = run_mix(load_protocol(protocol), 0, mix, Setup(nodes, duration_s=0.6, timeout_s=0.03))
+    assert trial.outcome.violation is None
+    return faults_of(trial.schedule)
+
+
+@pytest.mark.parametrize("nodes", [3, 4, 5])
+def test_rotation_restarts_the_nodes_that_two_successive_quorums_share(nodes: int) -> None:
+    entries = rotated("abd", nodes, ("hold",))
+    holds = [entry for entry in entries if entry.fault.name == "hold"]
+    restarted = {e.at_s: {*e.fault.targets[0].split(",")} for e in entries if e not in holds}
+    assert len(holds) > 5
+    for before, after in pairwise(holds):
+        quorums = [{*entry.fault.peers[0].split(",")} for entry in (before, after)]
+        assert len(quorums[1]) == nodes // 2 + 1
+        assert restarted[after.at_s] == quorums[0] & quorums[1]
+        assert after.at_s < before.end_s < after.at_s + 0.001
+
+
+def test_rotation_without_cuts_restarts_one_node_at_a_time() -> None:
+    kills = {entry.fault for entry in rotated("abd", 2, ())}
+    assert kills == {faults.Kill("node/1"), faults.Kill("node/2")}
+
+
+@pytest.mark.parametrize(("name", "kinds"), [("epaxos", ("commit",)), ("abd", ())])
+def test_calibration_finds_the_messages_that_announce_a_decision(name, kinds) -> None:
+    assert calibrate(load_protocol(name), Setup()).announcements == kinds
+
+
+def test_share_of_compare_and_set_is_drawn_only_if_the_protocol_has_it_and_it_is_open() -> None:
+    def shares(node, setup):
+        swarm = Swarm(node, PROFILE, setup, (), ())
+        return {swarm.draw_mix(seed).overrides.cas for seed in range(20)}
+
+    assert max(shares(PAXOS.node, Setup())) > 0.5
+    for node, setup in ((Abd, Setup()), (PAXOS.node, Setup(cas=0)), (PAXOS.node, Setup(reads=1))):
+        assert shares(node, setup) == {0}
+    schedule = Schedule([Entry(0, faults.RunSetup(reads=0.01, cas=0.99, duration_s=0.1))])
+    operations = simulate(PAXOS, 0, schedule, Setup()).operations
+    assert {operation.request.function for operation in operations} == {"cas"}
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -171,12 +216,12 @@ def test_on_violation_gets_the_original_run_and_the_workload_is_then_shrunk() ->
     protocol = load_protocol(Single)
     setup = Setup(clients=5, duration_s=0.3)
     summary = run_seeds(
-        protocol, [0], setup, on_violation=lambda *arguments: announced.append(arguments)
+        protocol, [2], setup, on_violation=lambda *arguments: announced.append(arguments)
     )
     finding = summary.finding
     assert finding is not None
-    assert announced == [(0, simulate(protocol, 0, finding.original, setup).violation)]
-    shrunk = simulate(protocol, 0, finding.schedule, setup)
+    assert announced == [(2, simulate(protocol, 2, finding.original, setup).violation)]
+    shrunk = simulate(protocol, 2, finding.schedule, setup)
     assert shrunk.violation == finding.violation
     assert (faults_of(finding.schedule), overrides_of(finding.schedule).clients) == ([], 1)
     assert len(shrunk.operations) < 20

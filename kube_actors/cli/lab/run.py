@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 _SIZES = {"nodes": "nodes", "clients": "clients", "keys": "keys", "duration": "duration_s"}
 """The field of ``Setup`` for each option that a seed draws unless it is given."""
 _DEFAULT_CPU_S = 50.0
+_LINES_MAX = 20
 _NO_REPLY = "no-reply"
 """The finding of a whole campaign, which no one run shows."""
 
@@ -171,7 +172,12 @@ def _print_finding(finding: "Counterexample") -> None:
     entries = faults_of(finding.schedule)
     count = f"Its faults, shrunk from {len(faults_of(finding.original))} to {len(entries)}:"
     echo("", count if entries else "It needs no fault.")
-    echo(*(f"  {entry}" for entry in finding.schedule.entries), "")
+    lines = [f"  {entry}" for entry in finding.schedule.entries]
+    if len(lines) > _LINES_MAX + 2:
+        lines[1:-_LINES_MAX] = [
+            f"  and {len(lines) - _LINES_MAX - 1} earlier faults; the last are:"
+        ]
+    echo(*lines, "")
     if finding.is_variant:
         echo(f"This is a variant of seed {finding.seed}, so it repeats only with its schedule.")
     if len(finding.replay.outcome.statuses) == 4:
