@@ -7,11 +7,12 @@ in a file, from which a later call goes on.
 
 import argparse
 import json
+import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -32,8 +33,8 @@ FINDING = re.compile(
 )
 
 
-def search(command: str, protocol: str, name: str) -> str:
-    """Return what a search finds in a changed protocol, or "". Raises if the command breaks."""
+def search(command: str, protocol: str, name: str) -> tuple[str, float]:
+    """Return what a search finds in a changed protocol, or "", and its CPU time."""
     with tempfile.TemporaryDirectory() as directory:
         source = SOURCE.format(root=str(ROOT), protocol=protocol, name=name)
         Path(directory, "changed.py").write_text(source, encoding="utf-8")
@@ -45,15 +46,17 @@ def search(command: str, protocol: str, name: str) -> str:
             stderr=subprocess.STDOUT,
             encoding="utf-8",
         ) as process:
-            lines = []
+            lines, finding = [], None
             for line in process.stdout or ():
                 lines.append(line)
                 if finding := FINDING.search(line):
-                    process.kill()
-                    return finding[0]
-    if process.returncode not in (0, 3):  # With 3, `explore` has not decided.
+                    os.kill(process.pid, signal.SIGKILL)
+                    break
+            _, status, usage = os.wait4(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
+    if not finding and process.returncode not in (0, 3):  # With 3, `explore` has not decided.
         raise SystemExit(f"{protocol}: {name}: lab {command} failed:\n{''.join(lines)}")
-    return ""
+    return finding[0] if finding else "", usage.ru_utime + usage.ru_stime
 
 
 def rows(verdicts: dict[tuple[str, str, str], tuple[str, float]]) -> list[Row]:
@@ -63,7 +66,7 @@ def rows(verdicts: dict[tuple[str, str, str], tuple[str, float]]) -> list[Row]:
         tried = [verdicts[command, *change] for change in wrong if (command, *change) in verdicts]
         if times_s := [took_s for finding, took_s in tried if finding]:
             result.append(Row(f"lab {command} finds", len(times_s), f"of {len(tried)} wrong"))
-            result.append(Row(f"lab {command}: median time to a finding", median(times_s), "s"))
+            result.append(Row(f"lab {command}: median CPU time to a finding", median(times_s), "s"))
     return result
 
 
@@ -92,8 +95,7 @@ def main() -> None:
     ]
 
     def measure(key: tuple[str, str, str]) -> None:
-        began_s = time.monotonic()
-        verdicts[key] = finding, took_s = search(*key), time.monotonic() - began_s
+        verdicts[key] = finding, took_s = search(*key)
         print(f"{': '.join(key)}: {finding or 'passed'} after {took_s:.1f} s", file=sys.stderr)
         if options.results:
             with options.results.open("a", encoding="utf-8") as file:

@@ -63,4 +63,4 @@ def test_shares_count_only_the_changes_that_a_search_has_shown_to_be_wrong():
     [("caspaxos", "drops the write on prepare"), ("epaxos", "sends before the sync on accept")],
 )
 def test_default_run_finds_what_a_leaderless_protocol_forgets(protocol, name):
-    assert search("run", protocol, name).startswith("violates")
+    assert search("run", protocol, name)[0].startswith("violates")
