@@ -14,6 +14,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 
 from kube_actors.cli import main
+from kube_actors.cli.sections import SectionedCommand
 
 # The parsed package is millions of objects, and none is garbage.
 gc.set_threshold(2_000_000)
@@ -79,19 +80,25 @@ def _subcommands(parent: click.Context) -> Iterator[str]:
         path = context.command_path
         yield f"{'###' if parent.parent else '##'} {path.removeprefix('kube-actors ')}\n"
         yield f"```text\n{path} {' '.join(command.collect_usage_pieces(context))}\n```\n"
-        yield _escaped(inspect.cleandoc(command.help or "").replace("\b", "")) + "\n"
-        options = [
-            each.get_help_record(context)
-            for each in command.params
-            if isinstance(each, click.Option)
-        ]
-        if any(options):
-            yield "| Option | Meaning |\n|---|---|"
-            for flags, meaning in filter(None, options):
-                cell = _escaped(" ".join(meaning.split())).replace("|", "&#124;")
-                yield f"| `{flags}` | {cell} |"
-            yield ""
+        for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
+            text = paragraph.removeprefix("\b\n")
+            yield f"{_escaped(text)}\n" if text == paragraph else f"```text\n{text}\n```\n"
+        for heading, rows in _options(context).items():
+            if rows:
+                yield f"| {heading} | Meaning |\n|---|---|"
+                for flags, meaning in rows:
+                    cell = _escaped(" ".join(meaning.split())).replace("|", "&#124;")
+                    yield f"| `{flags}` | {cell} |"
+                yield ""
         yield from _subcommands(context)
+
+
+def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
+    """Return the flags and the help of a command's options, under the headings of its help."""
+    if isinstance(context.command, SectionedCommand):
+        return context.command.option_sections(context)
+    options = [each for each in context.command.params if isinstance(each, click.Option)]
+    return {"Option": [record for each in options if (record := each.get_help_record(context))]}
 
 
 def _escaped(text: str) -> str:

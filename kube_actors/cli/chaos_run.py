@@ -25,6 +25,7 @@ from kube_actors.cli.chaos_plan import (
 from kube_actors.cli.output import echo, echo_report, is_terminal
 from kube_actors.cli.parameters import is_given
 from kube_actors.cli.progress import ProgressBar
+from kube_actors.cli.sections import SectionedCommand
 
 if TYPE_CHECKING:
     from kube_actors.chaos import Plan, Result, Row
@@ -45,7 +46,20 @@ class SetUpError(click.ClickException):
     exit_code = 2
 
 
-@click.command("run", context_settings={"show_default": True})
+@click.command(
+    "run",
+    cls=SectionedCommand,
+    sections={
+        "Usual options": "--filename --runtime --max-outage --requests --client --fault --report",
+        "The application": "--namespace --values --set --images",
+        "Load and limits": "--probe --exclude --rate --max-* --always --expect --model",
+        "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
+        "--recover --remedies --shrink --repeats",
+        "The cluster and its clock": "--config --masters --nodes --protocol* --pod-network "
+        "--real-time --skip-idle --no-jumps",
+    },
+    context_settings={"show_default": True},
+)
 @plan_options
 @click.option(
     "--sweep/--no-sweep",
@@ -70,6 +84,11 @@ class SetUpError(click.ClickException):
 @campaign_options(runs=1, fault="Inject only these faults or groups of faults.")
 def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     """Run manifests under load and faults, and say what each Service suffers, and why.
+
+    \b
+    Examples:
+      kube-actors chaos run -f deploy/ --max-outage 60s
+      kube-actors chaos run -f redis.yaml --runtime oci --client client.py
 
     Exit codes: 0 passed, 1 failed, 2 invalid input or set-up error, 130 interrupted.
     """

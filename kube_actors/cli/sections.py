@@ -1,6 +1,7 @@
-"""A command group whose help lists its commands by use."""
+"""Help that lists commands and options by use."""
 
 from collections.abc import Mapping, Sequence
+from fnmatch import fnmatchcase
 from typing import Any
 
 import click
@@ -26,3 +27,35 @@ class SectionedGroup(click.Group):
             if rows:
                 with formatter.section(heading):
                     formatter.write_dl(rows)
+
+
+class SectionedCommand(click.Command):
+    """A command with ``sections``, which map each heading of its help to the options below it.
+
+    An option is named by a flag, in which ``*`` is a wildcard. It stands in the first section that
+    names it.
+    """
+
+    def __init__(self, *args: Any, sections: Mapping[str, str], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._sections = sections
+
+    def option_sections(self, ctx: click.Context) -> dict[str, list[tuple[str, str]]]:
+        """Return the flags and the help of each visible option, by heading."""
+        options = [each for each in self.get_params(ctx) if isinstance(each, click.Option)]
+        records = {each: record for each in options if (record := each.get_help_record(ctx))}
+        sections = {}
+        for heading, patterns in (*self._sections.items(), ("Other options", "*")):
+            sections[heading] = [
+                records.pop(option)
+                for pattern in patterns.split()
+                for option in [*records]
+                if any(fnmatchcase(flag, pattern) for flag in option.opts)
+            ]
+        return sections
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write each section, and then the options that are in none."""
+        for heading, rows in self.option_sections(ctx).items():
+            with formatter.section(heading):
+                formatter.write_dl(rows)

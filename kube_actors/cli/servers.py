@@ -2,7 +2,7 @@
 
 import copy
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 
@@ -10,6 +10,7 @@ from kube_actors._base.lazy import import_uncollected
 from kube_actors.cli import flags
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP
+from kube_actors.cli.sections import SectionedCommand
 
 _raft = click.option(
     "--raft",
@@ -19,7 +20,18 @@ _raft = click.option(
 )
 
 
-@click.command()
+_CLUSTER_SECTIONS: Final = {
+    "Usual options": "--masters --nodes --runtime --filename --data-dir --dashboard --config",
+    "Pods and nodes": "--images --local-images --pod-network --pod-access --ip-family --dns "
+    "--allow-host-port --isolation --cri-socket --stages --eviction-*",
+    "Control plane": "--listen --kubeconfig --quick --skip-idle --controllers --scheduler* "
+    "--enable-admission-plugins --authentication-config --event-ttl",
+    "Store": "--raft --protocol* --store-quota --store* --etcd-*",
+    "Logs": "--log-* --audit-*",
+}
+
+
+@click.command(cls=SectionedCommand, sections=_CLUSTER_SECTIONS)
 @click.option("--config", type=InputPath(), help="A cluster file; other options override it.")
 @click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
 @click.option("--nodes", default=3, show_default=True, help="Number of nodes.")
@@ -122,7 +134,13 @@ _raft = click.option(
 @flags.log
 @flags.backend
 def up(**options: Any) -> None:
-    """Run a cluster until Ctrl-C."""
+    """Run a cluster until Ctrl-C.
+
+    \b
+    Examples:
+      kube-actors up --dashboard
+      kube-actors up --masters 1 --data-dir data -f app.yaml
+    """
     from kube_actors.cli.up import run_up
 
     run_up(**options)
@@ -137,6 +155,8 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
 
 
 @click.command(
+    cls=SectionedCommand,
+    sections=_CLUSTER_SECTIONS,
     context_settings={"allow_interspersed_args": False},
     options_metavar="[OPTIONS] --",
     params=_options_of_up(
@@ -168,8 +188,13 @@ def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
 def run(**options: Any) -> None:
     """Run COMMAND against a new cluster, and exit with its exit code.
 
+    \b
+    Examples:
+      kube-actors run -- pytest
+      kube-actors run --nodes 3 -f app.yaml -- kubectl get pods
+
     COMMAND finds the cluster through $KUBECONFIG. When it exits, the cluster and every process
-    that it left running are ended. Example: kube-actors run -- pytest
+    that it left running are ended.
 
     With --protocol, exit with 1 if the store has lost an object or broken another invariant.
     """

@@ -19,6 +19,7 @@ from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.sections import SectionedCommand
 
 if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest
@@ -63,7 +64,7 @@ configuration_options = together(
 """Adds the options that ``ConfiguredCommand`` handles itself."""
 
 
-class ConfiguredCommand(click.Command):
+class ConfiguredCommand(SectionedCommand):
     """A command whose missing options are read from a file, or are discovered."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

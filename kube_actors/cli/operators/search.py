@@ -27,7 +27,22 @@ _COUNT = click.IntRange(1)
 _SEEDS = 20
 
 
-@click.command(cls=RecordingCommand)
+@click.command(
+    cls=RecordingCommand,
+    sections={
+        "Usual options": "--python --operator --from --example --setup --explore --time --report",
+        "Finding and saving the options": "--discover --dry-run --save-config --config",
+        "Running the operator": "--build --env --copy --interpreter --workdir --sandbox --account",
+        "Installing it, with --from": "--values --set --namespace --deployment --certificate "
+        "--no-args --host-network",
+        "Scenarios": "--step --record --scenario --list-scenarios",
+        "Its pods and services": "--runtime --images --stand-ins --save-stand-ins",
+        "Checks": "--expect --always --ignore --without --strict --accepted --update-accepted",
+        "The search": "--fault --list --point --inject --schedules --budget --findings --seed "
+        "--runs --seeds --jobs --no-cache",
+        "The cluster and its clock": "--masters --nodes --quiet --settle --pace --skip-idle",
+    },
+)
 @configuration_options
 @record_option
 @click.option(
@@ -159,7 +174,10 @@ def test(
 ) -> None:
     """Test an operator: with injected faults it must reach the same final state as without.
 
-    In an operator's repository it needs no options.
+    \b
+    Examples:
+      kube-actors test    # in an operator's repository
+      kube-actors test --python main.py --setup setup.yaml --explore
 
     ARGUMENTS, after --, are passed to the operator.
 
