@@ -69,3 +69,8 @@ def test_paths_are_found_in_a_text() -> None:
     text = "See `store/disk/log.py`, `store/` and code such as `a.b`."
     assert named(".py", text) == ["store/disk/log.py"]
     assert named("/", text) == ["store/"]
+
+
+def test_every_package_has_a_folder_of_tests() -> None:
+    packages = {path.parent.name for path in LIBRARY.glob("[!_]*/__init__.py")}
+    assert {name for name in packages if not any(ROOT.glob(f"tests/{name}/**/test_*.py"))} == set()

@@ -144,9 +144,9 @@ SLEEPING = {
     # An operator under test, on skipped or virtual time.
     "tests/operators/site_operator.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
-    "tests/simulation/machine/programs/member.py": {"time.sleep"},
-    "tests/simulation/machine/programs/threads_and_clocks.py": {"time.sleep"},
-    "tests/simulation/machine/programs/visitor.py": {"time.sleep"},
+    "tests/simulation/processes/programs/member.py": {"time.sleep"},
+    "tests/simulation/processes/programs/threads_and_clocks.py": {"time.sleep"},
+    "tests/simulation/processes/programs/visitor.py": {"time.sleep"},
     "tests/simulation/in_process/test_sockets.py": {"time.sleep"},
     "tests/simulation/in_process/test_threads.py": {"time.sleep"},
     # Real pods share the virtual-time procedure; only their cases reach its sleeps.

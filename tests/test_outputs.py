@@ -21,7 +21,7 @@ from kube_actors.apiserver.audit import LogFile, LogLimits
 from kube_actors.cli import main
 from kube_actors.serialization import output_files
 from tests.chaos.test_verdict import app
-from tests.lab import maelstrom_workload_node
+from tests.lab.maelstrom import maelstrom_workload_node
 from tests.operators.test_acceptance import CRASH, finding
 
 FOREIGN = '{"written by": "another program"}\n'

@@ -25,7 +25,7 @@ from kube_actors.simulation.processes import (
     process,
 )
 from tests.programs import find_program
-from tests.simulation.machine.harness import running_timers
+from tests.simulation.harness import running_timers
 
 Client = Callable[[GuestProcess, OperatorNetwork], Awaitable[None]]
 

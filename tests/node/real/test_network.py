@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors.network.cluster_network import batched
 from tests.node.real.site import SERVE, Site
 
 pytestmark = pytest.mark.system
@@ -152,11 +151,6 @@ def test_a_pod_is_kept_in_from_its_first_packet_and_may_ask_for_names(site: Site
     script = f"timeout 2 wget -qO- {address}; getent hosts kubernetes.default"
     said = site.says(script, "", "nodeName: node-2")
     assert ("web-1" in said, "kubernetes.default.svc" in said) == (False, True)
-
-
-def test_a_long_sync_is_divided_between_services_and_within_one_only_if_need_be() -> None:
-    batches = batched(["a\nb", "c\nd", "e", "fff\nggg"], 5)
-    assert list(batches) == [["a\nb"], ["c\nd", "e"], ["fff"], ["ggg"]]
 
 
 WHOLE_OR_NOT = """

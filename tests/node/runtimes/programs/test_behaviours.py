@@ -20,7 +20,7 @@ from tests.node.runtimes.programs.pods import (
     sh,
     termination,
 )
-from tests.simulation.machine.files import behaviours
+from tests.simulation.files import behaviours
 
 pytestmark = [needs_linux, pytest.mark.system]
 

@@ -17,8 +17,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 import kube_actors
 from kube_actors.simulation.network import Network
 from kube_actors.simulation.virtual_time import backend_options
-from tests.simulation.machine import socket_behaviours
-from tests.simulation.machine.harness import Guest, running_timers
+from tests.simulation.harness import Guest, running_timers
+from tests.simulation.processes import socket_behaviours
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Linux is the reference")
 PROGRAM = Path(socket_behaviours.__file__)

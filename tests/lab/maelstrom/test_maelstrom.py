@@ -14,7 +14,7 @@ from kube_actors.lab.maelstrom import maelstrom_schedule, run_maelstrom
 from kube_actors.lab.maelstrom.messages import answer
 from kube_actors.lab.maelstrom.services import new_services
 from kube_actors.lab.maelstrom.workloads import grid
-from tests.lab import maelstrom_node, maelstrom_workload_node
+from tests.lab.maelstrom import maelstrom_node, maelstrom_workload_node
 
 NODE = [sys.executable, "-I", "-S", maelstrom_node.__file__]
 

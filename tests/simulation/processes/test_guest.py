@@ -11,7 +11,7 @@ from kube_actors.simulation.network import Network, connect
 from kube_actors.simulation.processes import Unsupported, channel, process
 from kube_actors.simulation.processes.shim import location
 from tests.polling import until
-from tests.simulation.machine.harness import Guest, running_timers
+from tests.simulation.harness import Guest, running_timers
 
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="seccomp")]
 IMPORTS = "import asyncio, os, signal, socket, sqlite3, sys, threading, time\n"

@@ -174,7 +174,7 @@ def test_wan_elections_match_the_published_means_in_new_seeds(first_seed: int) -
 
 @pytest.mark.system
 def test_kubernetes_experiment_shows_that_pre_vote_keeps_the_term() -> None:
-    script = Path(__file__).parents[2] / "examples" / "lab" / "consensus_to_kubernetes.py"
+    script = Path(__file__).parents[3] / "examples" / "lab" / "consensus_to_kubernetes.py"
     example = runpy.run_path(str(script))
     (served, _, terms), (served_plain, _, terms_plain) = (
         kube_actors.run(example["measure"], raft, "a follower", virtual_time=True)

@@ -7,8 +7,8 @@ import pytest
 
 from kube_actors.simulation.files import FileSystem, Mount, Volume
 from kube_actors.simulation.network import Network
-from tests.simulation.machine.files.test_guest_files import PRELUDE, run
-from tests.simulation.machine.harness import Guest, running_timers
+from tests.simulation.files.test_guest_files import PRELUDE, run
+from tests.simulation.harness import Guest, running_timers
 
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
 

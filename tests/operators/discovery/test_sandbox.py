@@ -20,7 +20,7 @@ from kube_actors.operators.discovery.python import guess_programs
 from kube_actors.operators.discovery.repairs import missing_dependency
 from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.serialization import ANY_FILE, write_output
-from tests.operators.test_discovery import HANDLERS, repository, run
+from tests.operators.discovery.test_discovery import HANDLERS, repository, run
 
 CLIENT = "import kubernetes\n"
 WATCH = "for event in kubernetes.watch.Watch().stream(pods): pass\n"

@@ -13,8 +13,8 @@ import pytest
 from kube_actors.simulation.files import FileSystem, HostView, Mount, Volume, copy_sources, sources
 from kube_actors.simulation.network import Fabric, Network
 from kube_actors.simulation.processes import GuestProcess, Hooks, Invocation
-from tests.simulation.machine.files import behaviours
-from tests.simulation.machine.harness import running_timers
+from tests.simulation.files import behaviours
+from tests.simulation.harness import running_timers
 
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
 

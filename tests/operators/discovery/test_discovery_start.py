@@ -17,8 +17,14 @@ from kube_actors.operators.discovery import NotDiscovered, repairs, selection
 from kube_actors.operators.discovery.made_up import open_definition, value_for
 from kube_actors.operators.discovery.repairs import missing_variables
 from kube_actors.operators.discovery.repository import Repository
+from tests.operators.discovery.test_discovery import (
+    HANDLERS,
+    discovered_options,
+    repository,
+    run,
+    tried,
+)
 from tests.operators.scripts import manifests
-from tests.operators.test_discovery import HANDLERS, discovered_options, repository, run, tried
 
 NODE = json.dumps({"name": "k8s-shop", "scripts": {"start": "node out/a.js", "build": "tsc"}})
 CARGO = '[package]\nname = "shop"\n[dependencies]\nkube = "1"'

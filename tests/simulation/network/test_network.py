@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors.simulation.network import ANY_PORT, Fabric, Network, connect, listen
 from kube_actors.simulation.network.tcp import BUFFER_BYTES
-from tests.simulation.machine.harness import FaultyFabric, running_timers
+from tests.simulation.harness import FaultyFabric, running_timers
 
 pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 

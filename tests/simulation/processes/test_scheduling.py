@@ -10,9 +10,9 @@ import pytest
 import kube_actors
 from kube_actors.simulation.network import Network
 from kube_actors.simulation.processes import shim
-from tests.simulation.machine.harness import Guest, running_timers
-from tests.simulation.machine.programs import threads_and_clocks
-from tests.simulation.machine.programs.threads_and_clocks import observe
+from tests.simulation.harness import Guest, running_timers
+from tests.simulation.processes.programs import threads_and_clocks
+from tests.simulation.processes.programs.threads_and_clocks import observe
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Linux is the reference")
 

@@ -1,4 +1,4 @@
-"""Who may forge packets reaches no loopback but his own (the kind of CVE-2020-8558).
+"""A pod that can forge packets reaches no loopback but its own (the kind of CVE-2020-8558).
 
 Each story runs in a user namespace and a network of its own, which stands for the machine.
 """
@@ -20,7 +20,7 @@ from tests.node.runtimes.namespaces import namespaces_refused
 
 pytestmark = pytest.mark.system
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[2]
 PORT = 4000
 FORGER = """
 import socket, sys
@@ -90,7 +90,7 @@ def test_only_the_honest_packet_arrives(story: str) -> None:
         pytest.skip(str(lacking))
     if refused := namespaces_refused():
         pytest.skip(refused)
-    program = f"import anyio, tests.node.real.test_forgery as t; anyio.run(t.{story})"
+    program = f"import anyio, tests.network.test_forgery as t; anyio.run(t.{story})"
     script = f'PATH=$PATH:/usr/sbin:/sbin; {ip} link set lo up; exec "$@"'
     machine = ("unshare", "--map-root-user", "--net", "sh", "-c", script, "sh")
     said = subprocess.check_output([*machine, sys.executable, "-c", program], text=True, cwd=ROOT)
