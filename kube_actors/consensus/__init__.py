@@ -9,6 +9,7 @@ from kube_actors.consensus.driver import NodeDriver
 from kube_actors.consensus.interface import Effects, Handlers, Status
 from kube_actors.consensus.loader import (
     SHIPPED,
+    USER_ERRORS,
     Protocol,
     describe_error,
     load_from_file,
@@ -40,6 +41,7 @@ __all__ = [
     "describe_error",
     "find_order",
     "load_from_file",
+    "USER_ERRORS",
     "load_protocol",
     "locate",
 ]

@@ -11,6 +11,7 @@ import anyio
 from kube_actors.actor import Actor
 from kube_actors.actor.loop import Timer, running_library
 from kube_actors.consensus.interface import Effects
+from kube_actors.consensus.loader import describe_error
 from kube_actors.consensus.node import Node
 from kube_actors.consensus.rules import check_effects
 from kube_actors.raft import Entry
@@ -61,8 +62,11 @@ class NodeDriver(ABC):
     def handle(self, handler: Callable[..., None], *arguments: object) -> None:
         """Run a handler, and carry out its effects. No other handler runs meanwhile."""
         node, clock = self.node, self.actor.clock
-        out = Effects(self.actor.random, now_s=clock.steady())
-        self.call(handler, out, *arguments)
+        out = Effects(self.actor.random, now_s=clock.now())
+        try:
+            self.call(handler, out, *arguments)
+        except SystemExit as error:  # It crashes this node, and not the program around it.
+            raise RuntimeError(describe_error(error)) from error
         check_effects(handler, out, node.nodes)
         for target, message in out.sends:
             if target == node.id:

@@ -4,17 +4,18 @@ import inspect
 import logging
 import os
 import runpy
-import sys
 import traceback
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 import anyio
 from attrs import frozen
 
+from kube_actors.consensus.neighbours import activate, warn_of_hidden
 from kube_actors.consensus.node import LabError, Node
 from kube_actors.serialization import checked_as
 
@@ -36,6 +37,10 @@ SHIPPED: Final = {
     "viewstamped/no-recovery": "viewstamped:SkipsRecovery",
 }
 """The built-in protocols; a name with a slash is a mutant."""
+USER_ERRORS: Final = (Exception, SystemExit)
+"""What a user's code may raise. A ``sys.exit()`` there must not end a search as if it passed."""
+_DIRECTORIES: Final["WeakKeyDictionary[type, str]"] = WeakKeyDictionary()
+"""The directory of the file from which a class was loaded."""
 _LIBRARIES: Final = (
     f"{Path(__file__).parents[1]}{os.sep}",
     f"{Path(traceback.__file__).parent}{os.sep}",
@@ -59,14 +64,16 @@ class Protocol:
         return next((name for name, known in SHIPPED.items() if known == path), self.node.__name__)
 
     def validate(self, nodes: int) -> None:
-        """Raise LabError if the options cannot work with this many nodes."""
+        """Prepare for a run. Raises LabError if the options cannot work with this many nodes."""
+        if directory := _DIRECTORIES.get(self.node):
+            activate(directory)  # A handler may import too.
         if self.node.workload == "register":
             _warn_of_unknown_functions(self.node.__name__, tuple(self.node.functions))
         try:
             self.node.validate(tuple(range(1, nodes + 1)), self.options)
         except ValueError as error:
             raise LabError(str(error)) from error
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(describe_error(error)) from error
 
 
@@ -82,7 +89,7 @@ def _warn_of_unknown_functions(protocol: str, functions: tuple[str, ...]) -> Non
             )
 
 
-def describe_error(error: Exception) -> str:
+def describe_error(error: BaseException) -> str:
     """Describe an exception with the innermost line of the user's code that led to it."""
     if isinstance(error, SyntaxError):
         return f"{error.filename}:{error.lineno}: {type(error).__name__}: {error.msg}"
@@ -122,6 +129,9 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
                 f"{node.__name__}.{name} would never run: write it with `def`, without await or "
                 "yield, and put what it does into `out`"
             )
+    for name in ("invariants", "sometimes", "eventually", "functions", "excluded_faults"):
+        if isinstance(getattr(node, name, ()), Iterator):
+            raise LabError(f"{node.__name__}.{name} can be read only once: make it a list")
     for name, value in (options or {}).items():
         if name not in node.defaults:
             known = ", ".join(node.defaults) or "none"
@@ -153,10 +163,14 @@ def load_from_file(path: str, name: str) -> Any:
     """
     if not Path(path).is_file():
         raise LabError(f"{path}: no such file")
-    # As for a script, and for good: a handler may import too. Last, so that it hides no package.
-    if (directory := str(Path(path).resolve().parent)) not in sys.path:
-        sys.path.append(directory)
+    directory = str(Path(path).resolve().parent)
+    activate(directory)
     try:
-        return runpy.run_path(path).get(name)
-    except Exception as error:
+        loaded = runpy.run_path(path).get(name)
+    except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error
+    if path.endswith(".py"):
+        warn_of_hidden(Path(path).resolve())
+    if isinstance(loaded, type):
+        _DIRECTORIES[loaded] = directory
+    return loaded

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any, Final, Literal
 
 from kube_actors.consensus.interface import Effects
-from kube_actors.consensus.loader import Protocol, describe_error
+from kube_actors.consensus.loader import USER_ERRORS, Protocol, describe_error
 from kube_actors.consensus.node import LabError, Node, Request
 from kube_actors.consensus.shared_log import LOG_KEY, ON_APPEND, values_after
 from kube_actors.serialization.values import ValueCodec, field_names
@@ -85,7 +85,7 @@ def find_order(protocol: Protocol, nodes: int) -> OrderSource:
             logs = _Trial(protocol, nodes, source).run()
         except LabError:
             raise
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(
                 f"it fails on writes whose values are strings: {describe_error(error)}"
             ) from error

@@ -30,6 +30,15 @@ class PeerMessage:
     value: Blob
 
 
+@message("lab.peer_outcome")
+class PeerOutcome:
+    """A node's reply to, or rejection of, a request whose client waits at another node."""
+
+    request: int
+    value: bool | int | None
+    is_rejected: bool
+
+
 @message("lab.request")
 class NodeRequest:
     """A client's request; the fields are those of ``Request``."""
@@ -87,14 +96,21 @@ class NodeActor(NodeDriver):
         await self._disk.save(None, entries)
 
     def reply(self, request_id: int, value: Any) -> None:
-        """Answer a client that waits at this node."""
-        if delivery := self._pending.pop(request_id, None):
-            delivery.reply(NodeReply(value))
+        """Answer a client, at whichever node it waits."""
+        self._complete(PeerOutcome(request_id, value, is_rejected=False))
 
     def reject(self, request_id: int) -> None:
-        """Fail the call of a client that waits at this node."""
-        if delivery := self._pending.pop(request_id, None):
-            delivery.fail(Rejected(f"node {self.node.id} rejected the request: try another node"))
+        """Fail the call of a client, at whichever node it waits."""
+        self._complete(PeerOutcome(request_id, None, is_rejected=True))
+
+    def _complete(self, outcome: PeerOutcome) -> None:
+        origin = ((outcome.request >> 32) - 1) % len(self.node.nodes) + 1
+        if origin != self.node.id:
+            self.actor.tell(node_name(origin), outcome)
+        elif (delivery := self._pending.pop(outcome.request, None)) and outcome.is_rejected:
+            delivery.fail(Rejected(f"node {origin} rejected the request: try another node"))
+        elif delivery:
+            delivery.reply(NodeReply(outcome.value))
 
     async def _receive(self) -> None:
         """Pass peer messages and client requests to the node, and reject anything else."""
@@ -104,6 +120,8 @@ class NodeActor(NodeDriver):
             incoming = delivery.message
             if isinstance(incoming, PeerMessage):
                 self.handle(node.on_message, incoming.source, self._codec.decode(incoming.value))
+            elif isinstance(incoming, PeerOutcome):
+                self._complete(incoming)
             elif isinstance(incoming, NodeRequest) and incoming.function in node.functions:
                 request_id = next(self._request_ids)
                 self._pending[request_id] = delivery
@@ -142,7 +160,7 @@ async def serve(
 
     Raises:
         ValueError: An argument is invalid, or the directory belongs to another node or protocol.
-        DiskError: The directory is in use or corrupt, or a write to it failed.
+        DiskError: The directory is in use, corrupt or has lost its log, or a write to it failed.
         OSError: The node's port is taken.
     """
     group = Group(peers, tls, plain)
@@ -152,7 +170,7 @@ async def serve(
     instance = protocol.node(node, group.nodes, protocol.options)
     owner = f"{protocol.node.__name__} {node} of {len(peers)}"
     async with (
-        open_disk(Path(data_dir), owner) as (disk, recovered),
+        open_disk(Path(data_dir), owner, needs_log=True) as (disk, recovered),
         join(group, node) as (actor, _),
     ):
         NodeActor(actor, instance, disk, recovered)

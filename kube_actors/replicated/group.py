@@ -9,10 +9,10 @@ from typing import Final
 import anyio
 from attrs import evolve, frozen
 
-from kube_actors.actor import Actor, ActorSystem, TcpNetwork, Tls
+from kube_actors.actor import Actor, ActorSystem, Clock, TcpNetwork, Tls
 from kube_actors.actor.tcp import is_loopback
 from kube_actors.consensus import LabError
-from kube_actors.store.disk import FileDisk, Recovered
+from kube_actors.store.disk import FileDisk, LostLog, Recovered
 
 SYNC_ON_LOOP_S: Final = 0.005
 """A disk that syncs within this time does so on the event loop, which saves two thread switches."""
@@ -81,23 +81,33 @@ async def join(
         TcpNetwork(
             name, listen=listen, peers=peers, tls=tls, plain=plain, incarnation=incarnation
         ) as network,
-        ActorSystem(network, seed=incarnation, first_number=(incarnation << 32) + 1) as system,
+        ActorSystem(
+            network,
+            clock=Clock.of_machine(),
+            seed=incarnation,
+            first_number=(incarnation << 32) + 1,
+        ) as system,
         system.client(name) as actor,
     ):
         yield actor, network
 
 
+def _has_log(directory: Path) -> bool:
+    return any(directory.glob("log-*.seg"))
+
+
 @asynccontextmanager
 async def open_disk(
-    directory: Path, owner: str, formerly: Sequence[str] = ()
+    directory: Path, owner: str, formerly: Sequence[str] = (), *, needs_log: bool = False
 ) -> AsyncIterator[tuple[FileDisk, Recovered]]:
     """Open a node's data directory; a new one is labelled as belonging to ``owner``.
 
-    ``formerly`` has the labels that the same node would have had in a smaller group.
+    ``formerly`` has the labels that the same node would have had in a smaller group. With
+    ``needs_log``, the node cannot tell its peers that it has lost its log, so that is an error.
 
     Raises:
         LabError: The directory has another owner, whose votes must not be adopted.
-        DiskError: It is in use or corrupt.
+        DiskError: It is in use or corrupt, or has lost a log that it needs.
     """
     disk = FileDisk(directory, loop_s=SYNC_ON_LOOP_S)
     recorded = disk.identity.load()
@@ -105,6 +115,11 @@ async def open_disk(
         raise LabError(
             f"{directory} holds the data of {recorded.place}, not of {owner}: give each node its "
             "own directory, and keep the number of nodes"
+        )
+    if needs_log and recorded.place and not _has_log(directory):
+        raise LostLog(
+            f"{directory} belongs to {owner}, but its log is gone: restore the files, or remove "
+            "the directory if the protocol can recover from a lost disk"
         )
     with anyio.CancelScope(shield=True):
         recovered = await disk.open()

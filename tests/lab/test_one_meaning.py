@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from kube_actors.faults import Entry, Partition, ResidualCut, RunSetup, Schedule
+from kube_actors.faults import Entry, Operations, Partition, ResidualCut, RunSetup, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.lab import (
     Bounds,
@@ -12,12 +12,15 @@ from kube_actors.lab import (
     Limits,
     Node,
     Setup,
+    Status,
     Stepper,
     explore,
     load_protocol,
     run_seeds,
+    simulate,
 )
 from kube_actors.lab.randomized import promises
+from kube_actors.lab.randomized.calibration import calibrate
 from kube_actors.lab.randomized.nemesis import Trial
 from kube_actors.lab.randomized.simulator import Outcome
 
@@ -207,14 +210,71 @@ def test_multi_paxos_serves_while_two_leaders_cannot_hear_each_other():
     assert seeded("multi-paxos", seeds=8, schedule=schedule).finding is None
 
 
-def test_a_protocol_file_imports_its_neighbours(tmp_path, monkeypatch):
-    monkeypatch.setattr(sys, "path", list(sys.path))
-    (tmp_path / "neighbour_of_mine.py").write_text("QUORUM = 2")
-    (tmp_path / "mine.py").write_text(
-        "from neighbour_of_mine import QUORUM\nfrom kube_actors.lab import Node\n"
-        "class Mine(Node):\n    defaults = {'quorum': QUORUM}"
-    )
-    assert load_protocol(f"{tmp_path}/mine.py:Mine").options == {"quorum": 2}
+@pytest.mark.parametrize(
+    "change", ["self.log[0] = 'other'", "self.log[0], self.log[1] = self.log[1], self.log[0]"]
+)
+@pytest.mark.parametrize("length", [2, 500])
+def test_both_searches_report_a_committed_entry_that_changes(change, length):
+    class Rewrites(Server):
+        def on_start(self, out, records):
+            super().on_start(out, records)
+            self.log = [*range(length)]
+
+        def on_durable(self, out, token):
+            super().on_durable(out, token)
+            if token.id == 1:
+                exec(change)
+
+        def status(self):
+            return Status(log=self.log, committed=length)
+
+    assert explore(Rewrites, 1).violation.invariant == "agreement"
+    for requests in (1, 100):
+        schedule = Schedule([Entry(0, Operations(requests))])
+        setup = Setup(nodes=1, clients=1, duration_s=1)
+        violation = simulate(load_protocol(Rewrites), 0, schedule, setup).violation
+        assert violation.invariant == "agreement"
+        assert violation.step < 20
+
+
+@pytest.mark.parametrize("handler", ["on_request", "on_durable", "status"])
+def test_sys_exit_in_a_handler_is_a_violation(handler):
+    node = type("Exits", (Server,), {handler: lambda *_: sys.exit(0)})
+    assert "SystemExit" in explore(node, 1).violation.text
+    assert "SystemExit" in simulate(load_protocol(node), 0, Schedule(), Setup(1)).violation.text
+
+
+def test_sys_exit_in_an_invariant_or_in_the_file_is_an_error(tmp_path):
+    node = type("Exits", (Server,), {"invariants": [lambda nodes: sys.exit(0)]})
+    (tmp_path / "exits.py").write_text("raise SystemExit(0)")
+    for source in (node, f"{tmp_path}/exits.py:Exits"):
+        for search in (explore, seeded):
+            with pytest.raises(LabError, match="SystemExit"):
+                search(source)
+
+
+def test_a_search_that_would_check_nothing_is_refused():
+    node = type("Lazy", (Server,), {"invariants": (rule for rule in [lambda nodes: "violated"])})
+    for search in (explore, seeded):
+        with pytest.raises(LabError, match="invariants can be read only once"):
+            search(node)
+    with pytest.raises(LabError, match="no seeds"):
+        seeded(Server, seeds=0)
+
+
+@pytest.mark.parametrize(
+    "functions", [("read", "cas"), ("write", "cas"), ("write",), ("read",), ("cas",)]
+)
+def test_clients_send_only_the_listed_functions(functions):
+    protocol = load_protocol(type("Narrow", (Server,), {"functions": functions}))
+    outcome = simulate(protocol, 0, Schedule(), Setup(nodes=1, duration_s=0.5))
+    assert {operation.request.function for operation in outcome.operations} == {*functions}
+    assert outcome.violation is None
+
+
+def test_a_workload_without_keys_gets_no_warning_about_them():
+    setup = Setup(workload="g-set")
+    assert calibrate(load_protocol("multi-paxos"), setup, ["keys"]).left_out == ()
 
 
 @pytest.mark.parametrize(("invariant", "excuse"), [("progress", "residual-cut"), ("agreement", "")])

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 from contextlib import AsyncExitStack, suppress
+from functools import partial
 
 import anyio
 import pytest
@@ -11,6 +12,7 @@ from click.testing import CliRunner
 from kube_actors.actor import ActorError
 from kube_actors.cli import main
 from kube_actors.lab import Node, Rejected, connect, load_protocol, serve
+from kube_actors.store.disk import DiskError
 from tests.ports import free_ports
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -72,6 +74,59 @@ async def test_driver_applies_timer_changes_and_reports_rejected_requests(tmp_pa
                 await client.request(1, function, 1, timeout_s=60)
         with pytest.raises(Rejected, match="cannot connect to node 2"):
             await client.request(2, "read", timeout_s=0.01)
+
+
+class AnswersElsewhere(Node):
+    def on_request(self, out, request):
+        out.send(self.id % len(self.nodes) + 1, request)
+
+    def on_message(self, out, source, message):
+        if message.function == "read":
+            out.reply(message.id, int(out.now_s))
+        else:
+            out.reject(message.id)
+
+
+async def test_any_node_may_answer_and_its_clock_is_unix_time(tmp_path):
+    peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
+    async with AsyncExitStack() as stack:
+        for node in (1, 2, 3):
+            directory = tmp_path / str(node)
+            protocol = load_protocol(AnswersElsewhere)
+            await stack.enter_async_context(
+                serve(protocol, node=node, peers=peers, data_dir=directory)
+            )
+        client = await stack.enter_async_context(connect(peers))
+        written_s = (tmp_path / "1").stat().st_mtime
+        assert -60 < await request_with_retries(client, "read") - written_s < 600
+        for node in (1, 2, 3):
+            error = None
+            with anyio.fail_after(60):
+                while not isinstance(error, Rejected):
+                    with pytest.raises(ActorError) as raised:
+                        await client.request(node, "write", 1, timeout_s=0.3)
+                    error = raised.value if "try another" in str(raised.value) else None
+
+
+async def test_a_directory_that_has_lost_its_log_is_refused_every_time(tmp_path):
+    peers = [f"127.0.0.1:{free_ports(1)[0]}"]
+    start = partial(serve, load_protocol("abd"), node=1, peers=peers, data_dir=tmp_path)
+    async with start():
+        pass
+    for segment in tmp_path.glob("log-*"):
+        segment.unlink()
+    for _ in range(2):
+        with pytest.raises(DiskError, match="its log is gone"):
+            async with start():
+                pass
+
+
+async def test_sys_exit_in_a_handler_is_an_error_of_the_node(tmp_path):
+    protocol = load_protocol(type("Exits", (Node,), {"on_start": lambda *_: sys.exit(0)}))
+    peers = [f"127.0.0.1:{free_ports(1)[0]}"]
+    with pytest.raises(RuntimeError, match="SystemExit"):
+        async with serve(protocol, node=1, peers=peers, data_dir=tmp_path):
+            pass
 
 
 @pytest.mark.system

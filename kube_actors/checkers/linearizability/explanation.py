@@ -76,6 +76,8 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
     order += " · ".join(_describe(model, operation) for operation in bad.placed[-SHOWN_MAX:])
     state = _truncate(model.describe_state(bad.state))
     lines += ["", *_wrapped(f"the longest order that fits: {order or '(none)'}")]
+    if not lists_unknown and len({*map(id, bad.placed)}) < len(bad.placed):
+        lines.append("(to leave out other operations, one that is not shown may count repeatedly)")
     lines.append(f"then the value is {state},")
     for culprit in bad.culprits:
         lines.append(

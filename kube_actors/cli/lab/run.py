@@ -172,12 +172,14 @@ def _print_finding(finding: "Counterexample") -> None:
     entries = faults_of(finding.schedule)
     count = f"Its faults, shrunk from {len(faults_of(finding.original))} to {len(entries)}:"
     echo("", count if entries else "It needs no fault.")
-    lines = [f"  {entry}" for entry in finding.schedule.entries]
-    if len(lines) > _LINES_MAX + 2:
-        lines[1:-_LINES_MAX] = [
-            f"  and {len(lines) - _LINES_MAX - 1} earlier faults; the last are:"
-        ]
-    echo(*lines, "")
+    shown = entries
+    if len(entries) > _LINES_MAX + 1:
+        shown = [entry for entry in entries if entry.at_s <= finding.violation.time_s][-_LINES_MAX:]
+    setup = [entry for entry in finding.schedule.entries if entry.fault.name == "setup"]
+    echo(*(f"  {entry}" for entry in (*setup, *shown)))
+    if len(shown) < len(entries):
+        echo(f"  These are the last {len(shown)} before the violation; its schedule has all.")
+    echo("")
     if finding.is_variant:
         echo(f"This is a variant of seed {finding.seed}, so it repeats only with its schedule.")
     if len(finding.replay.outcome.statuses) == 4:

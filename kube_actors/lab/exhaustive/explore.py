@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
 
-from kube_actors.consensus import LabError, Node, describe_error
+from kube_actors.consensus import USER_ERRORS, LabError, Node, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.lab.exhaustive.breadth_first import Limits, Progress
 from kube_actors.lab.exhaustive.deepening import STALE_READ, excluded_bounds, walk_bounds
@@ -218,7 +218,7 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
         return str(error)
     except LabError:
         raise
-    except Exception as error:
+    except USER_ERRORS as error:
         if isinstance(error, TypeError) and "unhashable" in str(error):
             raise LabError(
                 f"a state of {start.subject.name} is not hashable ({error}); "

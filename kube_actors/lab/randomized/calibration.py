@@ -13,6 +13,7 @@ from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.recorder import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
+from kube_actors.lab.workloads import is_register
 from kube_actors.simulation.protocol import Watcher, message_kind
 
 _TIMERLESS_S: Final = 0.1
@@ -139,6 +140,13 @@ class _Sizes:
         served, problem = self._run(
             evolve(self._load, keys=3, clients=4, think_s=self._load.think_s / 3)
         )
+        is_keyless = len({each.key for each in served}) == 1
+        if (
+            is_keyless
+            and not problem
+            and not is_register(self._protocol.node, self._setup.workload)
+        ):
+            return False  # The workload chooses its keys itself, or has none.
         if not problem and (len(served) < 3 * _REPLIES or len({each.key for each in served}) < 3):
             problem = "too few replies"
         if problem:

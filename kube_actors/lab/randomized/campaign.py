@@ -143,6 +143,8 @@ def run_seeds(
     Raises:
         LabError: An argument cannot work, or the protocol is not deterministic.
     """
+    if not seeds:
+        raise LabError("there are no seeds to run, so nothing would be checked")
     if vary is None:
         vary = () if setup else SIZES
     faults, vary = (each.split() if isinstance(each, str) else each for each in (faults, vary))
@@ -245,7 +247,7 @@ class _Campaign:
         self._sent: Counter[str] = Counter()
         self._served: set[str] = set()
         self._swarm = Swarm(protocol.node, self._profile, setup, names, vary)
-        self._random = Random(f"variants/{seeds[0] if seeds else 0}")
+        self._random = Random(f"variants/{seeds[0]}")
         self._corpus: Corpus[Branch] = Corpus(FAMILIES, self._random)
         self._variant_steps = 0
         self._excuses: Counter[str] = Counter()

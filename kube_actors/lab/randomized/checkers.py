@@ -1,30 +1,51 @@
 """The check of agreement after each step of a run."""
 
 from collections.abc import Hashable
+from itertools import islice
+from typing import Final
+
+from attrs import Factory, define
 
 from kube_actors.consensus import Status
 from kube_actors.lab.untimed import check_compacted, show_entry
 
+_ENTRIES_PER_STEP: Final = 32
+"""Committed entries are read again at this rate, so that a long log costs no more per step."""
+
+
+@define
+class _Progress:
+    """How far a node's log is checked, and its committed entries when all were last read."""
+
+    checked: int = 0
+    compacted: int = 0
+    entries: list[Hashable] = Factory(list)
+    credit: int = 0
+
 
 class Agreement:
-    """Checks that all nodes commit the same entry at each index, also across restarts."""
+    """Checks that all nodes commit the same entry at each index and keep it, also in restarts."""
 
     def __init__(self) -> None:
         self._log: dict[int, tuple[Hashable, int]] = {}
-        self._checked: dict[int, int] = {}
+        self._progress: dict[int, _Progress] = {}
 
     def forget(self, node: int) -> None:
         """Forget how far a node's log was checked, so the next check starts at its first entry."""
-        self._checked[node] = 0
+        self._progress[node] = _Progress()
 
-    def check(self, node: int, status: Status) -> str | None:
-        """Describe the first newly committed entry that differs from an earlier commit."""
+    def check(self, node: int, status: Status, *, is_last: bool = False) -> str | None:
+        """Describe the first committed entry that differs from an earlier commit."""
         if status.compacted != 0:
             check_compacted(node, status)
-        first = self._checked[node]
+        progress = self._progress[node]
+        progress.credit += _ENTRIES_PER_STEP
+        if status.committed and (is_last or progress.credit > len(progress.entries)):
+            _read_again(progress, status)
+        first = progress.checked
         if first == status.committed:
             return None
-        self._checked[node] = min(status.committed, status.last_index)
+        progress.checked = min(status.committed, status.last_index)
         for index, entry in status.entries(first, status.committed).items():
             earlier_entry, earlier_node = self._log.setdefault(index, (entry, node))
             if entry is not earlier_entry and entry != earlier_entry:
@@ -33,3 +54,16 @@ class Agreement:
                     f"where node/{earlier_node} committed {show_entry(earlier_entry)} before"
                 )
         return None
+
+
+def _read_again(progress: _Progress, status: Status) -> None:
+    """Let the check go back to the first entry that may have changed since it was last read."""
+    entries = [*islice(status.log, max(status.committed - status.compacted, 0))]
+    known = progress.entries
+    progress.credit = 0
+    if progress.compacted != status.compacted:
+        progress.checked = 0
+    elif entries != known:
+        is_kept = entries[: len(known)] == known
+        progress.checked = min(progress.checked, status.compacted + len(known)) if is_kept else 0
+    progress.compacted, progress.entries = status.compacted, entries

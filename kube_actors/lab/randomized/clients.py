@@ -6,7 +6,7 @@ from typing import Final, Protocol, TypeVar
 
 from attrs import evolve
 
-from kube_actors.consensus import LabError, Node, Request, describe_error, locate
+from kube_actors.consensus import USER_ERRORS, LabError, Node, Request, describe_error, locate
 from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.history import (
     OUTCOMES,
@@ -16,7 +16,7 @@ from kube_actors.lab.randomized.history import (
     snapshot,
 )
 from kube_actors.lab.randomized.setup import Setup
-from kube_actors.lab.workloads import Mix, workload_of
+from kube_actors.lab.workloads import Mix, is_register, workload_of
 
 __all__ = ["Clients", "Operation"]
 
@@ -61,8 +61,7 @@ class Clients:
         self._setup = setup
         self._random = random
         workload_class = workload_of(node, setup.workload)
-        mix = Mix(setup.keys, setup.reads, setup.cas if "cas" in node.functions else 0.0)
-        self._workload = _guarded(workload_class, mix)
+        self._workload = _guarded(workload_class, _mix(setup, node))
         self.functions = tuple(self._workload.functions)
         self._recovers = node.recovers
         # The duration of a run follows the protocol's timers, which may be slow.
@@ -225,9 +224,19 @@ class Clients:
         self._service.after(pause_s, self._invoke, operation.client)
 
 
+def _mix(setup: Setup, node: type[Node]) -> Mix:
+    """Return the shares of the requests. Those that a register lacks give theirs to the others."""
+    reads, cas = setup.reads, setup.cas if "cas" in node.functions else 0.0
+    listed = {*node.functions} & {"read", "write", "cas"}
+    if listed and is_register(node, setup.workload):
+        reads = 1.0 if listed == {"read"} else reads * ("read" in listed)
+        cas = cas if "write" in listed else 1 - reads
+    return Mix(setup.keys, reads, cas)
+
+
 def _guarded(function: Callable[..., _Result], *arguments: object) -> _Result:
     """Call a workload's code, and report its exception with the file and line."""
     try:
         return function(*arguments)
-    except Exception as error:
+    except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error

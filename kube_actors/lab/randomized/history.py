@@ -8,7 +8,7 @@ from typing import Any, Final
 from attrs import define
 
 from kube_actors.checkers.linearizability import HistoryError
-from kube_actors.consensus import LabError, Request, describe_error
+from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.lab.workloads import Anomaly, Call, LinearizableWorkload, Workload, run_checker
 
@@ -79,7 +79,7 @@ def is_violated(workload: Workload, order: Sequence[Operation]) -> bool:
         return True
     except LabError:
         raise
-    except Exception as error:
+    except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error
 
 

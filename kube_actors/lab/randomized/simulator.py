@@ -9,6 +9,7 @@ from typing import Any, Final
 from attrs import evolve, field, frozen
 
 from kube_actors.consensus import (
+    USER_ERRORS,
     Effects,
     LabError,
     Node,
@@ -220,7 +221,12 @@ class Simulation(Runner):
         stall = self._check_liveness()
         if self.end_s >= self.setup.duration_s and not (self.active or stall):
             self.advance(self.end_s + self._clients.begin_final_reads())
-        return (self._clients.check() if self.setup.check else None) or stall
+        if not self.setup.check:
+            return stall
+        for host in (self.hosts[node] for node in self.running()):
+            if problem := self._agreement.check(host.id, host.status, is_last=True):
+                raise self._violated("agreement", problem, host)
+        return self._clients.check() or stall
 
     def _check_liveness(self) -> Violation | None:
         """Extend a run whose faults have ended, until the group has recovered or is found stuck."""
@@ -315,7 +321,7 @@ class Simulation(Runner):
         """Return a new instance of the protocol's class."""
         try:
             node = self.protocol.node(host.id, self.setup.ids, dict(self.protocol.options))
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(describe_error(error)) from error
         self._nodes = sorted([*self._nodes, node], key=lambda running: running.id)
         self._agreement.forget(host.id)
@@ -338,7 +344,7 @@ class Simulation(Runner):
         try:
             returned = handler(out, first) if second is ... else handler(out, first, second)
             host.status = status = node.status()
-        except Exception as error:
+        except USER_ERRORS as error:
             raise self._violated("exception", describe_error(error), host) from error
         finally:
             if watcher:

@@ -6,7 +6,7 @@ from typing import Any
 
 from attrs import Factory, evolve, frozen
 
-from kube_actors.consensus import LabError, Request, describe_error
+from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error
 from kube_actors.invariants import Violation
 from kube_actors.lab.models import Model
 from kube_actors.lab.stepper.steps import Step, parse_step
@@ -276,7 +276,7 @@ class ModelMachine:
         """Return the model's first state."""
         try:
             value = self.model.initial()
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(describe_error(error)) from error
         return ModelState(value, check_invariants(self.model.invariants, value))
 
@@ -305,7 +305,7 @@ class ModelMachine:
                 if text in successors:
                     text += f" #{len(successors) + 1}"
                 successors[text] = value
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(describe_error(error)) from error
         return successors
 

@@ -14,7 +14,7 @@ from kube_actors.checkers.linearizability import (
     check,
     explain,
 )
-from kube_actors.consensus import LabError, Request, Status, describe_error, locate
+from kube_actors.consensus import USER_ERRORS, LabError, Request, Status, describe_error, locate
 from kube_actors.invariants import Violation
 from kube_actors.lab.untimed.process import Output
 from kube_actors.lab.untimed.values import show
@@ -143,7 +143,7 @@ def check_invariant(invariant: Callable[[Any], Any], state: Any) -> str | None:
     """
     try:
         problem = invariant(state)
-    except Exception as error:
+    except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error
     if problem is None or isinstance(problem, str):
         return problem

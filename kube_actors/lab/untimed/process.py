@@ -12,6 +12,7 @@ from typing import Any
 from attrs import Factory, define, evolve, frozen
 
 from kube_actors.consensus import (
+    USER_ERRORS,
     LabError,
     Node,
     Protocol,
@@ -127,7 +128,7 @@ class Driver:
                 return self._run(process, given, in_place)
         except LabError as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
-        except Exception as error:
+        except USER_ERRORS as error:
             down = evolve(process, node=None, timers=(), writes=())
             return down, Output(error=f"node/{process.id} raised {describe_error(error)}")
 

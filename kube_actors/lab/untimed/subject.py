@@ -8,7 +8,14 @@ from typing import Any, Final
 
 from attrs import Factory, evolve, frozen
 
-from kube_actors.consensus import SHIPPED, LabError, Node, describe_error, load_protocol
+from kube_actors.consensus import (
+    SHIPPED,
+    USER_ERRORS,
+    LabError,
+    Node,
+    describe_error,
+    load_protocol,
+)
 from kube_actors.consensus.protocols import RaftNode
 from kube_actors.lab.models import MODELS, Model, find_model
 from kube_actors.lab.untimed.process import Driver
@@ -86,7 +93,7 @@ class Subject:
             return self._load_protocol(resolved)
         except LabError:
             raise
-        except Exception as error:
+        except USER_ERRORS as error:
             raise LabError(describe_error(error)) from error
 
     def _load_model(self, cls: type[Model]) -> Model:

@@ -8,7 +8,7 @@ from attrs import frozen
 
 from kube_actors.checkers.consistency import CHECKERS, Anomaly, Call
 from kube_actors.checkers.linearizability import HistoryError
-from kube_actors.consensus import LabError, Request, describe_error, locate
+from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error, locate
 
 
 @frozen
@@ -77,7 +77,7 @@ def run_checker(workload: Workload, history: Sequence[Call]) -> Anomaly | None:
         anomaly: object = workload.check(history)
     except (HistoryError, LabError):
         raise
-    except Exception as error:
+    except USER_ERRORS as error:
         raise LabError(describe_error(error)) from error
     if isinstance(anomaly, str) and anomaly:
         return Anomaly(workload.name or type(workload).__name__, anomaly)

@@ -214,7 +214,7 @@ class Misuser(Node):
 )
 def test_misuse_is_reported_with_the_handlers_line(mistake: str, message: str) -> None:
     line = Misuser.on_request.__code__.co_firstlineno
-    with pytest.raises(LabError, match=f"test_seeded.py:{line}: Misuser.on_request.*{message}"):
+    with pytest.raises(LabError, match=f"test_simulator.py:{line}: Misuser.on_request.*{message}"):
         run_seeds(load_protocol(Misuser, {"mistake": mistake}), [0], Setup(duration_s=1))
 
 
@@ -222,7 +222,7 @@ def test_exception_is_a_finding_with_the_line_that_raised_it() -> None:
     finding = run_seeds(load_protocol(Misuser, {"mistake": "raises"}), [0]).finding
     assert finding is not None
     line = Misuser.on_request.__code__.co_firstlineno + 9
-    assert f"test_seeded.py:{line}: IndexError" in finding.violation.text
+    assert f"test_simulator.py:{line}: IndexError" in finding.violation.text
     assert faults_of(finding.schedule) == []
 
 
