@@ -77,7 +77,7 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
     state = _truncate(model.describe_state(bad.state))
     lines += ["", *_wrapped(f"the longest order that fits: {order or '(none)'}")]
     if not lists_unknown and len({*map(id, bad.placed)}) < len(bad.placed):
-        lines.append("(to leave out other operations, one that is not shown may count repeatedly)")
+        lines.append("(an operation with the outcome ? may count twice, which only helps an order)")
     lines.append(f"then the value is {state},")
     for culprit in bad.culprits:
         lines.append(
