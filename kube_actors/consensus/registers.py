@@ -2,9 +2,12 @@
 
 from typing import Any
 
+from attrs import define, field
+
 from kube_actors.consensus.node import Effects, Request
 
 
+@define(slots=False, eq=False, repr=False)
 class Registers:
     """Executes each request once, however often a duplicated message put it into the log.
 
@@ -14,10 +17,9 @@ class Registers:
             ``on_request``.
     """
 
-    def __init__(self) -> None:
-        self.values: dict[int, Any] = {}
-        self.waiting: set[int] = set()
-        self._executed: set[int] = set()
+    values: dict[int, Any] = field(init=False, factory=dict)
+    waiting: set[int] = field(init=False, factory=set)
+    _executed: set[int] = field(init=False, factory=set)
 
     def execute(self, out: Effects, request: Request) -> None:
         """Execute a committed request, and reply if its client waits at this node."""

@@ -72,7 +72,7 @@ class NodeActor(NodeDriver):
     def __init__(self, actor: Actor, node: Node, disk: Disk, recovered: Recovered) -> None:
         super().__init__(actor, node)
         self._disk = disk
-        self._codec = ValueCodec(type(node))
+        self._codec = ValueCodec(type(node), undeclared=True)
         self._indexes = count(len(recovered.entries) + 1)
         # Unique among all nodes and all of their restarts.
         self._request_ids = count((recovered.boots * len(node.nodes) + node.id) << 32)

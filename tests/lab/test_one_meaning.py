@@ -23,6 +23,7 @@ from kube_actors.lab.randomized import promises
 from kube_actors.lab.randomized.calibration import calibrate
 from kube_actors.lab.randomized.nemesis import Trial
 from kube_actors.lab.randomized.simulator import Outcome
+from kube_actors.lab.randomized.swarm import Swarm, enabled_faults
 
 
 class Server(Node):
@@ -285,3 +286,37 @@ def test_a_control_run_that_violates_safety_excuses_nothing(invariant, excuse, m
     monkeypatch.setattr(promises, "simulate", lambda *_: ending(invariant))
     stalled = Trial(Schedule([Entry(1, ResidualCut("node/1"))]), ending("progress"))
     assert promises.unpromised(load_protocol(Server), Setup(), stalled, 0.1) == excuse
+
+
+def test_both_searches_take_a_rejection_that_comes_before_a_reply():
+    class RejectsFirst(Server):
+        def on_request(self, out, request):
+            if request.function == "write":
+                out.reject(request.id)
+            out.write(request, request)
+
+    assert explore(RejectsFirst, 1).violation.invariant == "linearizability"
+    assert seeded(RejectsFirst, setup=Setup(nodes=1)).finding is not None
+
+
+def test_explore_sends_a_declared_cas_in_walks_and_otherwise_says_that_it_did_not():
+    class Refuses(Server):
+        functions = ("read", "write", "cas")
+
+        def execute(self, request):
+            return False if request.function == "cas" else super().execute(request)
+
+    assert explore(Refuses, 1, walks=20).violation.invariant == "linearizability"
+    assert "no request was a cas" in "".join(explore(Refuses, 1).caveats)
+    correct = type("Correct", (Server,), {"functions": Refuses.functions})
+    assert explore(correct, 1, walks=2).caveats == ()
+
+
+def test_some_seeds_without_a_leader_only_reorder_messages_under_many_reads():
+    protocol = load_protocol("abd")
+    names = enabled_faults(protocol.node, ())
+    swarm = Swarm(protocol.node, calibrate(protocol, Setup()), Setup(), names, ())
+    mixes = [mix for mix in map(swarm.draw_mix, range(21)) if not (mix.rotation or mix.rules)]
+    assert [(mix.background[0].name, mix.overrides.reads) for mix in mixes] == [
+        ("straggler", 0.7)
+    ] * 3

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass
 from functools import partial
 
 import anyio
@@ -11,7 +12,7 @@ from click.testing import CliRunner
 
 from kube_actors.actor import ActorError
 from kube_actors.cli import main
-from kube_actors.lab import Node, Rejected, connect, load_protocol, serve
+from kube_actors.lab import Node, Registers, Rejected, connect, load_protocol, serve
 from kube_actors.store.disk import DiskError
 from tests.ports import free_ports
 
@@ -127,6 +128,38 @@ async def test_sys_exit_in_a_handler_is_an_error_of_the_node(tmp_path):
     with pytest.raises(RuntimeError, match="SystemExit"):
         async with serve(protocol, node=1, peers=peers, data_dir=tmp_path):
             pass
+
+
+@dataclass
+class Snapshot:
+    registers: Registers
+    undeclared = 0
+
+
+class Snapshots(Node):
+    def on_start(self, out, records):
+        self.last = records[-1] if records else Snapshot(Registers())
+
+    def on_request(self, out, request):
+        if request.function == "read":
+            out.reply(request.id, self.last.registers.values[0] + self.last.undeclared)
+        else:
+            self.last.registers.execute(out, request)
+            self.last.undeclared, self.last.no_data = 100, lambda: None
+            out.write(self.last, request.id)
+
+    def on_durable(self, out, token):
+        out.reply(token)
+
+
+async def test_a_record_keeps_registers_and_attributes_that_are_not_fields(tmp_path):
+    peers = [f"127.0.0.1:{free_ports(1)[0]}"]
+    for request, result in ((("write", 7), None), (("read",), 107)):
+        async with (
+            serve(load_protocol(Snapshots), node=1, peers=peers, data_dir=tmp_path),
+            connect(peers) as client,
+        ):
+            assert await client.request(1, *request, timeout_s=60) == result
 
 
 @pytest.mark.system

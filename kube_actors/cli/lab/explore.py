@@ -45,7 +45,7 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
     "functions",
     type=click.Choice(["read", "write", "cas"]),
     multiple=True,
-    help="A kind of request to send; by default read and write.",
+    help="A kind of request to send; by default read and write, and in walks also cas.",
 )
 @click.option("--symmetry", is_flag=True, help="Count states that differ only in node IDs as one.")
 @click.option("--exact", is_flag=True, help="Compare whole states instead of fingerprints.")
@@ -133,7 +133,7 @@ def _describe(bounds: "Bounds") -> str:
     counts = [f"{name} {count}" for name in _COUNTS if (count := getattr(bounds, name)) is not None]
     if bounds.slow_disks:
         counts.append("slow disks")
-    if bounds.functions:
+    if 0 < len(bounds.functions) < 3:
         counts.append(f"only {' and '.join(bounds.functions)}")
     return ", ".join([*counts, "ordered links" if bounds.ordered else "any order of delivery"])
 

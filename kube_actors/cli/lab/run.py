@@ -158,6 +158,8 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
     echo(f"{summary.seeds} {noun}, {summary.completed:,} completed requests, no violation")
     if summary.variants:
         echo(f"with {summary.variants:,} variants, they reached {summary.states:,} abstract states")
+    if clients == 0 and summary.evidence.checked <= {"exception"}:
+        echo("warning: without clients, invariants or a log, only exceptions were checked")
     for reason in summary.unchecked:
         echo(f"warning: {reason}")
     if stalled := summary.stalled:

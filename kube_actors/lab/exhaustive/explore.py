@@ -173,6 +173,8 @@ def _search(
     if bounds:
         fixed |= {"ordered", "clients"}
     wide = [walk_bounds(first, fixed)]
+    if _declares_cas(searcher.start) and not first.functions:
+        wide = [evolve(wide[0], functions=_functions(searcher.start))]
     if searcher.start.subject.slow_disks:
         fixed.add("slow_disks")
     elif wide[0].crashes:
@@ -248,7 +250,7 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         examples=searcher.examples,
         bounds=bounds,
         exact=searcher.is_exact,
-        caveats=_caveats(searcher.start) + _disk_caveat(searcher, deepen),
+        caveats=_caveats(searcher.start) + _disk_caveat(searcher, deepen) + _cas_caveat(searcher),
         memory_bytes=searcher.progress.memory_bytes,
         completed={bounds: search.states for bounds, search in searcher.completed.items()},
         walks=searcher.walks,
@@ -258,6 +260,26 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         has_replies=searcher.has_replies,
         found_by_walk=searcher.found_by_walk,
     )
+
+
+def _functions(start: Stepper) -> tuple[str, ...]:
+    machine = start.machine
+    declared = () if isinstance(machine, ModelMachine) else machine.driver.node_class.functions
+    return tuple(name for name in ("read", "write", "cas") if name in declared)
+
+
+def _declares_cas(start: Stepper) -> bool:
+    return "cas" in _functions(start)
+
+
+def _cas_caveat(searcher: Searcher) -> tuple[str, ...]:
+    """Say if a protocol takes compare-and-set, but the default requests have left that out."""
+    bounds = searcher.bounds
+    if searcher.violation or not (bounds and bounds.requests) or bounds.functions:
+        return ()
+    if searcher.has_sent_cas or not _declares_cas(searcher.start):
+        return ()
+    return ("no request was a cas; --function cas includes it",)
 
 
 def _caveats(start: Stepper) -> tuple[str, ...]:

@@ -73,7 +73,7 @@ class Searcher:
         self.examples: dict[str, Trace | None] = {}
         self.eventually: list[str] = []
         self.unanswered: list[str] | None = None
-        self.served = self.has_replies = self.found_by_walk = False
+        self.served = self.has_replies = self.found_by_walk = self.has_sent_cas = False
         self.is_exact = True
         self.walks = self.walk_steps = self._earlier_states = 0
         self.violation: Violation | None = None
@@ -90,7 +90,7 @@ class Searcher:
         if self._symmetry:
             reducer = Symmetry(model) if isinstance(model, Space) else model
             key = reducer.representative
-        visited = Visited(self._exact, key)
+        visited = Visited(self._exact, key, may_be_negative=not isinstance(model, Space))
         search = BreadthFirst(model, visited, self._memory_before)
         states = min(filter(None, (budget, self.limits.states)), default=None)
         try:
@@ -203,6 +203,7 @@ class Searcher:
                 self._add_example(space, space.request_completes, labels())
         self.walk_steps += len(path.steps)
         space.answered |= path.answered
+        self.has_sent_cas |= "cas" in space.functions
         if path.has_violation:
             self._record_shrunk(space, labels())
         elif space.eventually:

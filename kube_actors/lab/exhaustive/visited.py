@@ -7,18 +7,29 @@ from typing import Any, Final
 EXACT_STATES_MAX: Final = 20_000
 
 
+def _is_negative(state: object) -> bool:
+    text = repr(state)
+    return "-1" in text or "-2" in text
+
+
 class Visited:
     """Remembers states, or their 64-bit hashes in an open-addressing table.
 
     The first states are kept whole, and they test the hash function: Python's has regular
-    collisions, such as that of -1 and -2. If two of them collide, all states are kept whole.
+    collisions. If two of them collide, all states are kept whole. The most common is that of -1
+    and -2, so a state that shows one of these is always kept whole.
 
     Args:
         exact: Always keep the states whole.
         key: Maps a state to the value that identifies it; None for the state itself.
+        may_be_negative: False if the states hold no negative number.
     """
 
-    def __init__(self, exact: bool, key: Callable[[Any], Hashable] | None) -> None:
+    def __init__(
+        self, exact: bool, key: Callable[[Any], Hashable] | None, *, may_be_negative: bool = True
+    ) -> None:
+        self._may_be_negative = may_be_negative
+        self._negative: set[Hashable] = set()
         self._states: set[Hashable] | None = set()
         self._may_hash = not exact
         self._key = key
@@ -53,9 +64,15 @@ class Visited:
         position = -1
         for _, state in steps:
             position += 1
-            fingerprint = hash(state if key is None else key(state)) or 1
+            identity = state if key is None else key(state)
+            fingerprint = hash(identity) or 1
             slot = fingerprint & mask
             while (occupant := table[slot]) != fingerprint:
+                if not occupant and self._may_be_negative and _is_negative(identity):
+                    if identity not in self._negative:
+                        self._negative.add(identity)
+                        new.append((position, state))
+                    break
                 if not occupant:
                     table[slot] = fingerprint
                     new.append((position, state))
@@ -68,9 +85,11 @@ class Visited:
         return new
 
     def _begin_hashing(self, states: set[Hashable]) -> None:
-        fingerprints = {hash(state) or 1 for state in states}
-        self._may_hash = len(fingerprints) == len(states)
+        negative = {*filter(_is_negative, states)} if self._may_be_negative else set()
+        fingerprints = {hash(state) or 1 for state in states - negative}
+        self._may_hash = len(fingerprints) + len(negative) == len(states)
         if self._may_hash:
+            self._negative = negative
             self._states = None
             self._fill(fingerprints, 4 << len(states).bit_length())
 

@@ -118,6 +118,9 @@ class _Sizes:
             self._protocol.validate(count)
         except LabError:
             return False  # The protocol has said so itself.
+        if not self._setup.clients:
+            self.left_out.append(f"no seed has 4 or 5 nodes without clients; add --nodes {count}")
+            return False
         load = evolve(self._load, nodes=count, to_leaders=0.5)
         served, problem = self._run(load)
         problem = problem or ("" if served else "no reply")
@@ -137,6 +140,8 @@ class _Sizes:
 
     def takes_keys(self) -> bool:
         """Test that the protocol keeps keys apart."""
+        if not self._setup.clients:
+            return False
         served, problem = self._run(
             evolve(self._load, keys=3, clients=4, think_s=self._load.think_s / 3)
         )

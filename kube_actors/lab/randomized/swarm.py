@@ -38,6 +38,8 @@ SIZES: Final = ("nodes", "clients", "keys", "duration_s")
 _WEIGHTS: Final = {name: weight for group in GROUPS.values() for name, weight in group.items()}
 _ROTATION_SHARE: Final = 0.7
 """Most seeds move a minority, which finds the most bugs for its cost."""
+_REORDERED_EVERY: Final = 7
+"""Without a leader, concurrent requests race without any cut. One seed in so many tests that."""
 _REPLAY_SHARE: Final = 0.3
 _ELECTIONS_SHARE: Final = 0.4
 """Of the other seeds, these keep replacing the leader: a wrong clock alone breaks no lease."""
@@ -123,6 +125,8 @@ class Swarm:
         random = Random(f"mix/{seed}")
         overrides = self.draw_overrides(random)
         mix, profile, names = self.plain(overrides, random), self.profile, self.names
+        if "straggler" in names and not profile.elects and seed % _REORDERED_EVERY == 5:
+            return _reordered(random, mix)
         nodes = overrides.nodes or self.setup.nodes
         can_cut = "partition" in names and nodes > 2
         if random.random() < _ROTATION_SHARE and (can_cut or "kill" in names):
@@ -180,6 +184,15 @@ class Swarm:
             recovery_s=recovery_s(node, self.profile),
             catch_up=bool(node.recovers) and node.catches_up is not False,
         )
+
+
+def _reordered(random: Random, mix: Mix) -> Mix:
+    """Make many messages late, under a load that reads often enough to see each brief state."""
+    overrides, unit_s = mix.overrides, mix.timeout_s
+    load: dict[str, Any] = {"think_s": rounded(0.3 * unit_s), "reads": 0.7, "cas": 0.15}
+    drawn = {name: value for name, value in load.items() if getattr(overrides, name)}
+    late = faults.Straggler("node/*", 0.4, rounded(random.choice((1, 3)) * unit_s))
+    return evolve(mix, overrides=evolve(overrides, **drawn), background=(late,))
 
 
 def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) -> list[Rule]:

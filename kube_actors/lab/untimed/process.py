@@ -189,7 +189,9 @@ class Driver:
         if out.sends:
             output.sends += clone(out.sends, {})
         if out.replies:
-            output.replies += clone(out.replies, {})
+            # The first outcome counts, also if one step runs several handlers.
+            replies = [reply for reply in out.replies if reply[0] not in output.rejections]
+            output.replies += clone(replies, {})
         output.rejections += out.rejections
 
 

@@ -23,6 +23,7 @@ from kube_actors.consensus import LabError, Request
 _SCALARS: Final = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 _HEAP_TYPE: Final = 1 << 9
 _SEQUENCES: Final = (tuple, list, deque, bytearray)
+_CONTAINERS: Final = (*_SEQUENCES, dict, set, frozenset)
 _FLAT: Final = frozenset({tuple, list, deque, set, dict})
 _ABSENT: Final = object()
 
@@ -50,6 +51,13 @@ def _slots(kind: type) -> tuple[str, ...] | None:
     if kind is object or any("__new__" in vars(base) for base in kind.__mro__[:-1]):
         return None
     return tuple(dict.fromkeys(names))
+
+
+@cache
+def _extra_slots(kind: type) -> tuple[str, ...]:
+    """List the slots that classes written in Python add to a built-in container."""
+    bases = (base for base in kind.__mro__ if "__slots__" in vars(base))
+    return tuple(name for base in bases for name, member in vars(base).items() if _is_slot(member))
 
 
 def _is_slot(member: object) -> bool:
@@ -157,6 +165,10 @@ def freeze(value: Any, parents: tuple[int, ...] = ()) -> Hashable:
     if (cache_entry := _IMMUTABLE.get(id(value))) is not None:
         cache_entry[1] = cache_entry[1] or _freeze_object(value, ())
         return cache_entry[1]  # type: ignore[no-any-return]
+    is_subclass = kind not in _FLAT and isinstance(value, _CONTAINERS)
+    if is_subclass and id(value) not in parents and (fields := _fields(value, _extra_slots(kind))):
+        parents = (*parents, id(value))
+        return freeze(value, parents), freeze(fields, parents)
     if isinstance(value, _SEQUENCES):
         items = [item if type(item) in _SCALARS else freeze(item, parents) for item in value]
         return tuple(items) if kind is tuple else (kind, *items)

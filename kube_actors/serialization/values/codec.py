@@ -41,10 +41,18 @@ class ValueCodec:
 
     Classes from the same module as ``owner`` are stored without the module's name, so stored data
     can still be read after that file is renamed or run as a script. ``migrate`` converts the stored
-    fields of each instance that is decoded.
+    fields of each instance that is decoded. With ``undeclared``, an instance's attributes that are
+    not fields are stored too, as far as they are data.
     """
 
-    def __init__(self, owner: type, migrate: FieldMigration = lambda _, fields: fields) -> None:
+    def __init__(
+        self,
+        owner: type,
+        migrate: FieldMigration = lambda _, fields: fields,
+        *,
+        undeclared: bool = False,
+    ) -> None:
+        self._undeclared = undeclared
         self._migrate = migrate
         self._module = owner.__module__
         self._globals = _globals_of(owner)
@@ -94,7 +102,18 @@ class ValueCodec:
         if (reference := self.reference_to(value)) is not None:
             return msgpack.ExtType(_REFERENCE, reference.to_bytes(4))
         contents = _contents(value)
+        if self._undeclared and field_names(cls) is not None and isinstance(contents, dict):
+            for name, attribute in getattr(value, "__dict__", {}).items():
+                if name not in contents and self._is_data(attribute):
+                    contents[name] = attribute
         return msgpack.ExtType(_INSTANCE, self.encode([*self.name_of(cls), contents]))
+
+    def _is_data(self, value: object) -> bool:
+        try:
+            self.encode(value)
+        except TypeError:
+            return False
+        return True
 
     def _from_extension(self, code: int, data: bytes) -> object:
         """Decode a msgpack extension type that ``_extension`` produced."""

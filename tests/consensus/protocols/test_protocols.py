@@ -23,7 +23,7 @@ FIRST_SEED = {
 }
 """For each mutant, a seed whose ``random_schedule`` kills it, and the violated invariant."""
 CAMPAIGN_SEED = {
-    "abd/no-write-back": 14,
+    "abd/no-write-back": 5,
     "abd/no-recovery": 0,
     "multi-paxos/ignores-promises": 0,
     "multi-paxos/forgets-accepted": 0,

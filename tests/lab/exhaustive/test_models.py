@@ -145,3 +145,19 @@ def test_invalid_model_or_argument_raises_a_descriptive_error(
 ) -> None:
     with pytest.raises(LabError, match=message):
         explore(type("Faulty", (Grid,), members), **arguments)
+
+
+def test_minus_one_and_minus_two_stay_apart_among_fingerprints(monkeypatch):
+    class Balance(Model):
+        def initial(self):
+            return 0, 0
+
+        def steps(self, state):
+            if state[0] < 30:
+                yield "tick", (state[0] + 1, 0)
+            if state[0] > 20 or state == (1, 0):
+                yield from ((taken, (state[0], -taken)) for taken in (1, 2)[: state[0]])
+
+    monkeypatch.setattr("kube_actors.lab.exhaustive.visited.EXACT_STATES_MAX", 10)
+    result = explore(Balance)
+    assert (result.exact, result.states) == (False, explore(Balance, exact=True).states)

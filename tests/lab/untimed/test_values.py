@@ -97,3 +97,12 @@ def test_values_are_shown_without_defaults_and_addresses() -> None:
     assert show({"b": {2, 1}, 3: Request(7, "read")}) == ("{'b': {1, 2}, 3: #7 read k0}")
     assert show(Status(term=2)) == "Status(term=2)"
     assert dict(attributes(Plain(Plain([Named(1)])))) == {"inner.inner": "[Named(inner=1)]"}
+
+
+@pytest.mark.parametrize("base", [list, dict, set, deque])
+@pytest.mark.parametrize("body", [{}, {"__slots__": ("first",)}])
+def test_attributes_of_a_subclass_of_a_container_count(base, body):
+    kind = type("Votes", (base,), body)
+    one, same, other = kind(), kind(), kind()
+    one.first, same.first, other.first = 1, 1, 2
+    assert freeze(one) == freeze(same) == freeze(clone(one, {})) != freeze(other)

@@ -74,7 +74,7 @@ class NodeCodec(ValueCodec):
     """Packs a node's messages and records into a msgpack header and the batches inside them."""
 
     def __init__(self, node: type) -> None:
-        super().__init__(node)
+        super().__init__(node, undeclared=True)
         self._texts: dict[bytes, BatchText] = {}
         self._batches: list[bytes] = []
 
