@@ -1,5 +1,6 @@
 """The search of plain models: counts, properties, symmetry and limits."""
 
+import sys
 from collections.abc import Iterator
 from itertools import permutations
 from typing import Any
@@ -61,8 +62,16 @@ def test_fingerprints_find_the_same_states_and_paths(monkeypatch: pytest.MonkeyP
 
 
 def test_colliding_hashes_keep_the_search_exact(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Multiples(Grid):
+        """All multiples of the modulus have one hash."""
+
+        def steps(self, state: Any) -> Iterator[tuple[str, Any]]:
+            if state[0] < 399 * sys.hash_info.modulus:
+                yield "up", (state[0] + sys.hash_info.modulus, 0)
+
     monkeypatch.setattr(visited, "EXACT_STATES_MAX", 20)
-    result = explore(Grid, 19)
+    assert explore(Grid, 19).states == 400
+    result = explore(Multiples)
     assert (result.states, result.exact) == (400, True)
 
 
