@@ -143,8 +143,6 @@ def run_seeds(
     Raises:
         LabError: An argument cannot work, or the protocol is not deterministic.
     """
-    if not seeds:
-        raise LabError("there are no seeds to run, so nothing would be checked")
     if vary is None:
         vary = () if setup else SIZES
     faults, vary = (each.split() if isinstance(each, str) else each for each in (faults, vary))
@@ -231,6 +229,8 @@ class _Campaign:
         vary: Collection[str],
         seeds: Sequence[int],
     ) -> None:
+        if not seeds:
+            raise LabError("there are no seeds to run, so nothing would be checked")
         if unknown := sorted({*vary} - {*SIZES}):
             raise LabError(f"cannot vary {unknown[0]!r}; choose from {', '.join(SIZES)}")
         protocol.validate(setup.nodes)
