@@ -38,7 +38,7 @@ SHIPPED: Final = {
 }
 """The built-in protocols; a name with a slash is a mutant."""
 USER_ERRORS: Final = (Exception, SystemExit)
-"""What a user's code may raise. A ``sys.exit()`` there must not end a search as if it passed."""
+"""The exceptions caught from a user's code. Its ``sys.exit()`` must not pass a search."""
 _DIRECTORIES: Final["WeakKeyDictionary[type, str]"] = WeakKeyDictionary()
 """The directory of the file from which a class was loaded."""
 _LIBRARIES: Final = (
