@@ -127,12 +127,21 @@ async def request(cluster: Cluster, pod: str, port: int, path: str, body: str = 
 
 
 async def until_ok(cluster: Cluster, pod: str, port: int, path: str, body: str = "") -> str:
-    async def ask() -> str:
-        if " 200 OK" not in (response := await request(cluster, pod, port, path, body)):
-            raise NotYet
-        return response
+    responses = []
 
-    return await eventually(ask, timeout_s=PATIENCE_S)
+    async def ask() -> str:
+        responses.append(await request(cluster, pod, port, path, body))
+        if " 200 OK" not in responses[-1]:
+            raise NotYet
+        return responses[-1]
+
+    try:
+        return await eventually(ask, timeout_s=PATIENCE_S)
+    except TimeoutError as error:
+        error.add_note(f"the last of {len(responses)} responses: {responses[-1:]}")
+        with anyio.move_on_after(10):
+            error.add_note(await cluster.client.logs("default", pod, tail_lines=100))
+        raise
 
 
 async def test_patroni_fails_over_when_the_node_of_its_leader_is_isolated() -> None:
