@@ -18,12 +18,13 @@ from kube_actors.host.time_skipping.counter_reads import Window
 from kube_actors.host.time_skipping.mapped_code import Code, Mapping, Searches, mappings
 from kube_actors.host.time_skipping.processes import Process, field, read_file
 from kube_actors.host.time_skipping.search_cache import SearchCache
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.waits import WORKS
 
 _SPIN: Final = b"\xeb\xfe"
 """A jump to itself."""
-_MMAP, _FIXED_NOREPLACE = 9, 0x100000
+_FIXED_NOREPLACE: Final = 0x100000
 _LOADER: Final = 7
 """The entry of the auxiliary vector with the address of the dynamic loader."""
 _LOWEST: Final = 1 << 16
@@ -140,7 +141,7 @@ class CycleCounters:
         gap = min(gaps, key=lambda start: abs(start - near.addresses.start))
         flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | _FIXED_NOREPLACE
         arguments = (gap, size, mmap.PROT_READ | mmap.PROT_EXEC, flags, -1, 0)
-        if (address := self._call(thread, _MMAP, arguments)) is None:
+        if (address := self._call(thread, Syscall.MMAP, arguments)) is None:
             raise _Woken
         return max(address, 0)
 

@@ -12,12 +12,17 @@ from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import SECOND, Process, packed
+from kube_actors.host.time_skipping.syscalls import Syscall
 
-_RESULTS: Final = {4: 1, 5: 1, 6: 1, 262: 2, 332: 4}
-"""stat, fstat, lstat, newfstatat and statx, with the argument that points to the result."""
+_RESULTS: Final[dict[int, int]] = {
+    Syscall.STAT: 1,
+    Syscall.FSTAT: 1,
+    Syscall.LSTAT: 1,
+    Syscall.NEWFSTATAT: 2,
+    Syscall.STATX: 4,
+}
+"""The index of the argument that points to the result."""
 STATS: Final = tuple(_RESULTS)
-UTIMENSAT: Final = 280
-_STATX: Final = 332
 _STAT_TIMES, _STATX_TIMES = range(72, 120, 16), range(64, 128, 16)
 _STAMP: Final = struct.Struct("<qI4x")
 _COARSE_CLOCK: Final = 5
@@ -66,7 +71,7 @@ class FileTimes:
         call = registers.words[ptrace.ORIG_RAX]
         if call not in _RESULTS or registers.words[ptrace.RAX]:
             return
-        offsets = _STATX_TIMES if call == _STATX else _STAT_TIMES
+        offsets = _STATX_TIMES if call == Syscall.STATX else _STAT_TIMES
         address = registers.arguments[_RESULTS[call]] + offsets.start
         stamps = _STAMP.iter_unpack(process.clocks.read(address, offsets.stop - offsets.start))
         for index, (seconds, rest_ns) in enumerate(stamps):

@@ -9,13 +9,13 @@ import time
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.vdso import Adjustment, ShiftedClocks
 
 SECOND: Final = 10**9
 NEVER: Final = 1 << 62
 _FOREVER_NS: Final = 10 * 365 * 86400 * SECOND
 """A longer timeout means "no timeout", as in ``sleep infinity``."""
-_PIDFD_OPEN, _PIDFD_GETFD = 434, 438
 _PAIR: Final = struct.Struct("<qq")
 
 
@@ -85,7 +85,7 @@ class Process:
         self.may_have_loaded, self.counted_ns, self.status = True, 0, b""
         self.uncounted_ns: int | None = None
         self._pending: Adjustment | None = None
-        self._pidfd = ptrace.checked(ptrace.libc.syscall(_PIDFD_OPEN, pid, 0))
+        self._pidfd = ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_OPEN, pid, 0))
 
     def shift_clocks(self, parent: "Process | None" = None) -> None:
         """Put it on the shared clock, at its birth or after ``exec``, which keeps its skew."""
@@ -142,7 +142,7 @@ class Process:
 
     def borrow(self, descriptor: int) -> int:
         """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""
-        return ptrace.checked(ptrace.libc.syscall(_PIDFD_GETFD, self._pidfd, descriptor, 0))
+        return ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_GETFD, self._pidfd, descriptor, 0))
 
     def descriptors(self) -> dict[int, str]:
         """Return what each of its descriptors refers to, such as ``socket:[7]``."""

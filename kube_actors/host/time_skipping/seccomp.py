@@ -11,20 +11,29 @@ from functools import cache
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
-from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT
+from kube_actors.host.time_skipping.file_times import STATS
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, STUB_MARK, ShiftedClocks
 
-GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME = 36, 37, 38, 96, 201
-TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, CLOCK_GETTIME = 223, 224, 226, 228
-CONNECT, TIMERFD_SETTIME, TIMERFD_GETTIME = 42, 286, 287
 _ALWAYS: Final = (
-    *(GETITIMER, ALARM, SETITIMER, GETTIMEOFDAY, TIME, CONNECT, UTIMENSAT, *STATS),
-    *(TIMER_SETTIME, TIMER_GETTIME, TIMER_DELETE, TIMERFD_SETTIME, TIMERFD_GETTIME),
+    *(Syscall.GETITIMER, Syscall.ALARM, Syscall.SETITIMER, Syscall.GETTIMEOFDAY, Syscall.TIME),
+    *(Syscall.CONNECT, Syscall.UTIMENSAT, *STATS),
+    *(Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE),
+    *(Syscall.TIMERFD_SETTIME, Syscall.TIMERFD_GETTIME),
 )
-_IN_MILLISECONDS: Final = {7: 2, 232: 3, 281: 3}
-"""poll, epoll_wait and epoll_pwait, with the argument that is their timeout."""
-_BY_ADDRESS: Final = {23: 4, 270: 4, 271: 2, 441: 3}
-"""select, pselect6, ppoll and epoll_pwait2, with the argument that points to their timeout."""
+_IN_MILLISECONDS: Final[dict[int, int]] = {
+    Syscall.POLL: 2,
+    Syscall.EPOLL_WAIT: 3,
+    Syscall.EPOLL_PWAIT: 3,
+}
+"""The index of the argument that is the timeout."""
+_BY_ADDRESS: Final[dict[int, int]] = {
+    Syscall.SELECT: 4,
+    Syscall.PSELECT6: 4,
+    Syscall.PPOLL: 2,
+    Syscall.EPOLL_PWAIT2: 3,
+}
+"""The index of the argument that points to the timeout."""
 POLLS: Final = frozenset((*_IN_MILLISECONDS, *_BY_ADDRESS))
 """The waits that can wake and sleep again inside the kernel, which looks like a new call."""
 _POLL_MIN_MS: Final = 250
@@ -32,8 +41,7 @@ _POLL_MIN_MS: Final = 250
 _LOAD, _IF_EQUAL, _IF_AT_LEAST, _RETURN = 0x20, 0x15, 0x35, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
 _X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000
-_PRCTL, _NO_NEW_PRIVS = 157, 38
-_SECCOMP, _SET_FILTER, _KEEP_SPECULATION = 317, 1, 4
+_NO_NEW_PRIVS, _SET_FILTER, _KEEP_SPECULATION = 38, 1, 4
 _BELOW_RED_ZONE: Final = 1024
 
 
@@ -59,7 +67,7 @@ def _program() -> bytes:
         (_LOAD, "", "", _NUMBER),
         *((_IF_EQUAL, "trace", "", call) for call in _ALWAYS),
         *(line for call in sorted(POLLS) for line in _poll_lines(call)),
-        (_IF_EQUAL, "", "allow", CLOCK_GETTIME),
+        (_IF_EQUAL, "", "allow", Syscall.CLOCK_GETTIME),
         (_LOAD, "", "", _FIFTH_ARGUMENT),
         (_IF_EQUAL, "allow", "", STUB_MARK),
         (_LOAD, "", "", _FIRST_ARGUMENT),
@@ -79,10 +87,10 @@ def install_filter(pid: int, clocks: ShiftedClocks) -> None:
     program = _program()
     address = ptrace.Registers(pid).words[ptrace.RSP] - _BELOW_RED_ZONE
     clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)
-    call = (pid, clocks.syscall_at, _SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
+    call = (pid, clocks.syscall_at, Syscall.SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
     result = ptrace.inject(*call)
     if result == -errno.EACCES:  # Without CAP_SYS_ADMIN, it has to give up setuid programs.
-        ptrace.inject(pid, clocks.syscall_at, _PRCTL, _NO_NEW_PRIVS, 1, 0, 0, 0)
+        ptrace.inject(pid, clocks.syscall_at, Syscall.PRCTL, _NO_NEW_PRIVS, 1, 0, 0, 0)
         result = ptrace.inject(*call)
     if result:
         raise OSError(-result, f"seccomp: {os.strerror(-result)}")

@@ -4,8 +4,9 @@ import errno
 import os
 import signal
 from collections.abc import Collection
+from enum import Enum, auto
 from operator import attrgetter
-from typing import Final
+from typing import Final, NamedTuple
 
 from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import (
@@ -16,9 +17,9 @@ from kube_actors.host.time_skipping.processes import (
     packed,
     read_file,
 )
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.waits import (
     ENDLESS,
-    RESTART,
     WORKING,
     Arguments,
     Wait,
@@ -34,27 +35,80 @@ _RECENCY: Final = attrgetter("recency")
 _SLEEPS: Final = b"voluntary_ctxt_switches"
 
 
+class _State(Enum):
+    """What the tracer knows of a thread's wait.
+
+    A read that finds the thread in a wait leads to ASLEEP, from any state but EXPIRING. A stop
+    leads to INTERRUPTED or UNKNOWN. Only ``expire`` leads to EXPIRING.
+    """
+
+    UNKNOWN = auto()
+    """It has not been seen in a wait since its last stop."""
+    ASLEEP = auto()
+    """It was seen in its last wait, and is still there unless it has run since."""
+    INTERRUPTED = auto()
+    """A stop interrupted its last wait, which the kernel restarts with the same deadline."""
+    EXPIRING = auto()
+    """Its wait is due, and the tracer has asked for the stop that will end it."""
+
+
+class _JobControl(Enum):
+    """Where a thread is between SIGSTOP and SIGCONT, which may interrupt a wait for good."""
+
+    NONE = auto()
+    SIGNALLED = auto()
+    """It runs, but has had a stop signal since it was last seen in a wait."""
+    PAUSED = auto()
+    """It does not run until SIGCONT, or it has ended."""
+
+
+_SLEEPS_MAX: Final = {_State.ASLEEP: 1, _State.INTERRUPTED: 2}
+"""How often a thread that stops in its last wait can have gone to sleep since it was counted."""
+
+
+class _Entered(NamedTuple):
+    """A wait, and the arguments of its system call."""
+
+    arguments: Arguments
+    wait: Wait
+
+
+_NO_WAIT: Final = _Entered((), WORKING)
+
+
 class Thread:
     """One thread. Its methods raise OSError once it has ended.
 
     Attributes:
         wait: What it did when it was last read.
         recency: A number that is higher for a thread of its process that has run more recently.
-        is_paused: Whether a signal has stopped it, until SIGCONT.
     """
 
     def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
         self.process, self.number, self._foreign = process, number, foreign
-        self.wait, self.is_paused = WORKING, False
+        self.wait = WORKING
+        self._state, self._job_control = _State.UNKNOWN, _JobControl.NONE
         self._directory = f"/proc/{process.pid}/task/{number}"
         self._files: list[int] = []
-        self._line = self._runs = b""
+        self._line = self._runs = b""  # Its files syscall and schedstat, when last seen asleep.
         # The last wait stays known while the thread runs, because it may go on after a stop.
-        self._last: tuple[Arguments, Wait] = ((), WORKING)
+        self._last = _NO_WAIT
         self._poll: Arguments = ()
         self._call = self._sleeps = self._skipped_ns = -1
         self._exited_ns, self._cpu_ns, self.recency = NEVER, 0, 0
-        self._goes_on = self._is_expiring = self._was_paused = False
+
+    @property
+    def is_paused(self) -> bool:
+        """True if a signal has stopped it, until SIGCONT."""
+        return self._job_control is _JobControl.PAUSED
+
+    def set_paused(self, *, is_paused: bool) -> None:
+        """Note whether the stop at which it stands is the one that lasts until SIGCONT."""
+        self.process.cpu_ns = -1
+        if is_paused:
+            self._job_control = _JobControl.PAUSED
+        elif self.is_paused:
+            self._job_control = _JobControl.SIGNALLED
 
     def open(self) -> None:
         """Open its files in /proc, which a later change of its user could prevent."""
@@ -63,14 +117,15 @@ class Thread:
 
     def close(self) -> None:
         """Close its files. From now on it reads as one that never wakes."""
-        self.is_paused = True
+        self._job_control = _JobControl.PAUSED
         while self._files:
             os.close(self._files.pop())
 
     def still_sleeps(self) -> bool:
         """Check that nothing has woken it since it was read, even if it has not run yet."""
         line = os.pread(self._files[0], 256, 0)
-        if line == self._line or (self.is_paused and not line.startswith(b"running")):
+        is_same = self._state is _State.ASLEEP and line == self._line
+        if is_same or (self.is_paused and not line.startswith(b"running")):
             return True
         self.wait, self.process.cpu_ns = WORKING, -1
         return False
@@ -85,7 +140,7 @@ class Thread:
     @property
     def is_known(self) -> bool:
         """True if ``wait`` stays right for as long as the thread does not run."""
-        return bool(self._line) and self.wait is self._last[1] and not self.wait.hold
+        return self._state is _State.ASLEEP and self.wait is self._last.wait and not self.wait.hold
 
     def read(self) -> Wait:
         """Find out what it does, if it has run since it was last read."""
@@ -103,18 +158,18 @@ class Thread:
     def _read(self) -> Wait:
         if len(self._files) < 3:
             self.open()
-        if self._is_expiring:
+        if self._state is _State.EXPIRING:
             return WORKING
         runs = os.pread(self._files[1], 128, 0)
         if runs != self._runs:
             self._count(int(runs.partition(b" ")[0]))
-        is_same = runs == self._runs and not self._last[1].hold
-        if is_same and not self.wait.hold and self._line:
-            return self._last[1]  # It has not run. If it has been woken, still_sleeps shows that.
+        is_same = self._state is _State.ASLEEP and runs == self._runs and not self._last.wait.hold
+        if is_same and not self.wait.hold:
+            return self._last.wait  # It has not run. If it has been woken, still_sleeps shows that.
         if (line := os.pread(self._files[0], 256, 0)).startswith(b"running"):
             return WORKING
         if is_same and line == self._line:
-            return self._last[1]
+            return self._last.wait
         if not self.process.is_shifted:
             return Wait(hold=f"the clocks of {self.process.name} cannot be shifted")
         words = line.split()
@@ -131,25 +186,25 @@ class Thread:
             return Wait(hold=reason) if is_alone else WORKING
         if os.pread(self._files[1], 128, 0) != runs:  # It has run between the reads.
             return WORKING
-        may_go_on = self._goes_on or arguments == self._poll
+        may_go_on = self._state is _State.INTERRUPTED or arguments == self._poll
         if not (may_go_on and self._is_last(call, arguments, status, 1)):
             self._begin(call, arguments, status)
         self._line, self._runs = line, runs
-        self._goes_on = self._was_paused = False
-        return self._last[1]
+        self._state, self._job_control = _State.ASLEEP, _JobControl.NONE
+        return self._last.wait
 
     def _count(self, cpu_ns: int) -> None:
         self.process.counted_ns += cpu_ns - self._cpu_ns
         self._cpu_ns, self.recency = cpu_ns, self.process.counted_ns
 
     def _begin(self, call: int, arguments: Arguments, status: bytes) -> None:
-        if call != RESTART:
+        if call != Syscall.RESTART_SYSCALL:
             self._call = call
-        elif arguments != self._last[0] or self._call == RESTART:
+        elif arguments != self._last.arguments or self._call == Syscall.RESTART_SYSCALL:
             self._call = restarted_call(read_file(f"{self._directory}/wchan"), arguments)
-        self._last = ((), WORKING)
+        self._last = _NO_WAIT
         wait = decode(self.process, self._call, arguments, self._foreign)
-        self._last, self._skipped_ns = (arguments, wait), self.process.shared.skipped_ns
+        self._last, self._skipped_ns = _Entered(arguments, wait), self.process.shared.skipped_ns
         self._sleeps = int(field(status, _SLEEPS))
 
     def stands_at(self) -> int | None:
@@ -168,20 +223,22 @@ class Thread:
         Unless the filter reports it, a later one shows in how often the thread has gone to sleep
         since; a stop counts as once.
         """
-        if arguments != self._last[0] or self._last[1].hold:
+        if arguments != self._last.arguments or self._last.wait.hold:
             return False
         before, self._sleeps = self._sleeps, int(field(status, _SLEEPS))
-        return call == RESTART or arguments == self._poll or self._sleeps <= before + sleeps_max
+        is_reported = call == Syscall.RESTART_SYSCALL or arguments == self._poll
+        return is_reported or self._sleeps <= before + sleeps_max
 
     def rescale(self, factor: float) -> None:
         """Follow a change of its process's clocks, which stretches durations by ``factor``."""
         arguments, wait = self._last
         if wait.is_absolute:
-            self._line, self._goes_on = b"", False
+            if self._state is not _State.EXPIRING:
+                self._state = _State.UNKNOWN
         elif wait.due_ns != NEVER:
             now_ns = self.process.shared.now()
             due_ns = now_ns + int((wait.due_ns - now_ns) * factor)
-            self._last, self._skipped_ns = (arguments, wait._replace(due_ns=due_ns)), -1
+            self._last, self._skipped_ns = _Entered(arguments, wait._replace(due_ns=due_ns)), -1
         self.process.cpu_ns = -1
 
     @property
@@ -195,55 +252,54 @@ class Thread:
         oversleeps, self.wait, self.process.cpu_ns = self.oversleeps, WORKING, -1
         if oversleeps and os.pread(self._files[1], 128, 0) == self._runs:
             ptrace.request(ptrace.INTERRUPT, self.number)
-            self._is_expiring = True
+            self._state = _State.EXPIRING
 
     def woke(self) -> None:
         """Forget its wait: it has stopped at a system call of another kind."""
-        self.wait, self._line, self._last = WORKING, b"", ((), WORKING)
-        self._goes_on = self._is_expiring = False
+        self.wait, self._state, self._last = WORKING, _State.UNKNOWN, _NO_WAIT
 
     def enters_poll(self, arguments: Arguments) -> None:
         """Note the start of a wait that the filter reports, or its restart after a stop."""
-        last = self._last if self._goes_on and arguments == self._last[0] else ((), WORKING)
+        goes_on = self._state is _State.INTERRUPTED and arguments == self._last.arguments
+        last = self._last if goes_on else _NO_WAIT
         self.woke()
         self._last, self._poll = last, arguments
 
     def stopped(self, number: int, *, is_delivery: bool) -> None:
         """Keep its wait right across a stop for the signal ``number``, or end it if it is due."""
-        is_expiring, self._is_expiring = self._is_expiring, False
-        sleeps_max = 2 if self._goes_on else 1 if self._line else -1
-        self.wait, self._line = WORKING, b""
-        self._was_paused |= number in _STOP_SIGNALS
+        before, self._state, self.wait = self._state, _State.UNKNOWN, WORKING
+        if number in _STOP_SIGNALS and self._job_control is _JobControl.NONE:
+            self._job_control = _JobControl.SIGNALLED
         self.open()
         registers = ptrace.Registers(self.number)
         call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
         if call < 0 or result not in _INTERRUPTED or not self.process.is_shifted:
-            self._goes_on = False
             return
         arguments = registers.arguments
-        if is_expiring and arguments == self._last[0]:
+        if before is _State.EXPIRING and arguments == self._last.arguments:
             self._time_out(registers)
             return
-        wait, status = self._last[1], self.status()
-        if not self._is_last(call, arguments, status, sleeps_max):
+        wait, status = self._last.wait, self.status()
+        if not self._is_last(call, arguments, status, _SLEEPS_MAX.get(before, -1)):
             self._begin(call, arguments, status)
         elif wait.left_at and wait.due_ns != NEVER and result != -errno.EINTR:
             left = packed(self.process.until(wait.due_ns), wait.unit_ns)
             self.process.clocks.write(wait.left_at, left)
         # Only under a tracer does an ignored signal interrupt a call, so hide that.
-        if result == -errno.EINTR and not self._was_paused:
+        is_over = result == -errno.EINTR and self._job_control is not _JobControl.NONE
+        if result == -errno.EINTR and not is_over:
             registers.words[ptrace.RAX] = _RESTART_UNLESS_HANDLED
             registers.store()
-        is_over = result == -errno.EINTR and self._was_paused
         is_handled = is_delivery and int(field(status, b"SigCgt"), 16) >> (number - 1) & 1
-        self._goes_on = self._last[1].result is not None and not (is_over or is_handled)
+        if self._last.wait.result is not None and not (is_over or is_handled):
+            self._state = _State.INTERRUPTED
 
     def discount_stops(self) -> None:
         """Do not take the stops since ``stopped`` for waits of its own."""
         self._sleeps = int(field(self.status(), _SLEEPS))
 
     def _time_out(self, registers: ptrace.Registers) -> None:
-        wait, self._last, self._goes_on = self._last[1], ((), WORKING), False
+        wait, self._last = self._last.wait, _NO_WAIT
         if wait.result is not None:
             registers.finish(wait.result)
         elif registers.words[ptrace.RAX] == _RESTART_UNLESS_HANDLED:  # Else it is read-only.

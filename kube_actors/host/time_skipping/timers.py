@@ -16,7 +16,7 @@ from functools import partial
 from itertools import count
 from typing import Final
 
-from kube_actors.host.time_skipping import ptrace, seccomp
+from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import (
     NEVER,
     SECOND,
@@ -26,10 +26,11 @@ from kube_actors.host.time_skipping.processes import (
     read_file,
     unpacked,
 )
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
 from kube_actors.host.time_skipping.waits import Arguments
 
-_QUEUE_SIGNAL, _QUEUE_THREAD_SIGNAL, _SI_TIMER = 129, 297, -2
+_SI_TIMER: Final = -2
 _SET_TICKS: Final = 0x40085400
 _TIMERFD: Final = "anon_inode:[timerfd]"
 _PARKED: Final = packed(100 * 365 * 86400 * SECOND)
@@ -95,11 +96,11 @@ class Timers:
         call, arguments = registers.words[ptrace.ORIG_RAX], registers.arguments
         result = None
         with suppress(OSError, ValueError):
-            if call in (seccomp.ALARM, seccomp.SETITIMER, seccomp.GETITIMER):
+            if call in (Syscall.ALARM, Syscall.SETITIMER, Syscall.GETITIMER):
                 result = self._alarm(process, call, arguments)
-            elif call in (seccomp.TIMER_SETTIME, seccomp.TIMER_GETTIME, seccomp.TIMER_DELETE):
+            elif call in (Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE):
                 result = self._posix_timer(process, call, arguments)
-            elif call in (seccomp.TIMERFD_SETTIME, seccomp.TIMERFD_GETTIME):
+            elif call in (Syscall.TIMERFD_SETTIME, Syscall.TIMERFD_GETTIME):
                 result = self._timerfd(process, call, arguments)
         if result is not None:
             registers.finish(result)
@@ -118,14 +119,14 @@ class Timers:
     def _alarm(self, process: Process, call: int, arguments: Arguments) -> int | None:
         key, first = (process.pid, -1), arguments[0] & 0xFFFFFFFF
         timer = _Timer(process, lambda times: os.kill(process.pid, signal.SIGALRM))
-        if call == seccomp.ALARM:
+        if call == Syscall.ALARM:
             old = self._timers.get(key)
             timer.due_ns = process.after(first * SECOND) if first else NEVER
             self._set(key, timer)
             return max(1, round(process.until(old.due_ns) / SECOND)) if old else 0
         if first != signal.ITIMER_REAL:
             return None
-        if call == seccomp.GETITIMER:
+        if call == Syscall.GETITIMER:
             self._report(process, key, arguments[1], 1000)
             return 0
         if arguments[1]:
@@ -136,14 +137,14 @@ class Timers:
 
     def _posix_timer(self, process: Process, call: int, arguments: Arguments) -> int | None:
         key = (process.pid, arguments[0] & 0x7FFFFFFF)
-        if call == seccomp.TIMER_DELETE:
+        if call == Syscall.TIMER_DELETE:
             self._timers.pop(key, None)
             return None
         with open(f"/proc/{process.pid}/timers", "rb") as file:
             text = file.read().partition(b"ID: %d\n" % key[1])[2]
         if (clock := int(field(text, b"ClockID"))) not in ELAPSED_CLOCKS:
             return None
-        if call == seccomp.TIMER_GETTIME:
+        if call == Syscall.TIMER_GETTIME:
             self._report(process, key, arguments[1])
             return 0
         timer = _Timer(process, partial(_notify, key, text))
@@ -157,7 +158,7 @@ class Timers:
         descriptor = arguments[0] & 0xFFFFFFFF
         borrowed = process.borrow(descriptor)
         try:
-            if call == seccomp.TIMERFD_GETTIME:
+            if call == Syscall.TIMERFD_GETTIME:
                 self._report(process, (0, _mark_of(borrowed)), arguments[1])
                 return 0
             mark, is_absolute = next(self._marks), arguments[1] & 1
@@ -236,6 +237,7 @@ def _notify(key: _Key, description: bytes, times: int) -> None:
     if kind == b"none":
         return
     info = struct.pack("<iii4xiiQ96x", int(number), 0, _SI_TIMER, key[1], times - 1, int(value, 16))
-    is_thread = target.startswith(b"tid")
-    call = (_QUEUE_THREAD_SIGNAL, key[0], int(target[4:])) if is_thread else (_QUEUE_SIGNAL, key[0])
+    call: tuple[int, ...] = (Syscall.RT_SIGQUEUEINFO, key[0])
+    if target.startswith(b"tid"):
+        call = (Syscall.RT_TGSIGQUEUEINFO, key[0], int(target[4:]))
     ptrace.checked(ptrace.libc.syscall(*call, int(number), info))

@@ -7,13 +7,14 @@ from contextlib import suppress
 from kube_actors.host.time_skipping import ptrace, readings, seccomp
 from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
-from kube_actors.host.time_skipping.file_times import STATS, UTIMENSAT, FileTimes
+from kube_actors.host.time_skipping.file_times import STATS, FileTimes
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
 from kube_actors.host.time_skipping.search_cache import SearchCache
+from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.timers import Timers
 
-_KCMP, _KCMP_VM = 312, 1
+_KCMP_VM = 1
 _WITHOUT_WAITING = ptrace.ALL_CHILDREN | os.WNOHANG
 
 
@@ -94,7 +95,7 @@ class Tree:
         is_delivery = not event and signalled != ptrace.SYSCALL_STOP
         try:
             thread = self._by_number.get(number) or self._adopt(number)
-            thread.is_paused, thread.process.cpu_ns = is_paused, -1
+            thread.set_paused(is_paused=is_paused)
             if is_delivery or event == ptrace.STOP_EVENT:
                 thread.stopped(signalled, is_delivery=is_delivery)
             else:
@@ -159,9 +160,9 @@ class Tree:
             return ptrace.CONT
         if call in STATS:
             return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
-        if call == seccomp.CONNECT:
+        if call == Syscall.CONNECT:
             process.has_connected = True
-        elif call == UTIMENSAT:
+        elif call == Syscall.UTIMENSAT:
             self.file_times.note_named(process, registers)
         elif call in readings.READS:
             readings.read_clock(process, registers)
@@ -182,7 +183,7 @@ class Tree:
         thread = self._add_thread(process, pid)
         parent = int(field(status, b"PPid"))
         process.shift_clocks(self.processes.get(parent))
-        process.shares_memory = ptrace.libc.syscall(_KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
+        process.shares_memory = ptrace.libc.syscall(Syscall.KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
         if parent == self.root.pid:
             seccomp.install_filter(pid, process.clocks)
         return thread

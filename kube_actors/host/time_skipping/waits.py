@@ -13,22 +13,36 @@ from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
 from kube_actors.host.time_skipping.processes import NEVER, SECOND, Process
+from kube_actors.host.time_skipping.syscalls import Syscall, syscall_name
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
 
 Arguments = tuple[int, ...]
 WORKS: Final = "works"
 """The ``hold`` of a thread that runs, or waits for a disk or a lock of the kernel."""
-RESTART: Final = 219
-"""``restart_syscall``: the kernel goes on with a wait that a stop has interrupted."""
 _REALTIME, _MONOTONIC = 0, 1
-_CONNECT: Final = 42
-_READS: Final = (0, 19, 43, 45, 47, 288, 299, 327)
-"""read, readv, accept, recvfrom, recvmsg, accept4, recvmmsg and preadv2."""
-_WRITES: Final = (1, 20, 40, _CONNECT, 44, 46, 307, 328)
-"""write, writev, sendfile, connect, sendto, sendmsg, sendmmsg and pwritev2."""
-_UNTIMED: Final = (2, 34, 61, 65, 69, 70, 72, 73, 130, 247, 257, 275, 276, 437)
-"""Opening a FIFO, pause, wait, System V IPC, file locks, sigsuspend, splice and tee."""
-_NAMES: Final = {208: "io_getevents", 333: "io_pgetevents", 426: "io_uring_enter"}
+_READS: Final = frozenset(
+    (
+        *(Syscall.READ, Syscall.READV, Syscall.PREADV2),
+        *(Syscall.RECVFROM, Syscall.RECVMSG, Syscall.RECVMMSG),
+        *(Syscall.ACCEPT, Syscall.ACCEPT4),
+    )
+)
+_WRITES: Final = frozenset(
+    (
+        *(Syscall.WRITE, Syscall.WRITEV, Syscall.PWRITEV2, Syscall.SENDFILE),
+        *(Syscall.SENDTO, Syscall.SENDMSG, Syscall.SENDMMSG, Syscall.CONNECT),
+    )
+)
+_UNTIMED: Final = frozenset(
+    (
+        *(Syscall.OPEN, Syscall.OPENAT, Syscall.OPENAT2),  # of a FIFO
+        *(Syscall.PAUSE, Syscall.RT_SIGSUSPEND, Syscall.WAIT4, Syscall.WAITID),
+        *(Syscall.SEMOP, Syscall.MSGSND, Syscall.MSGRCV),
+        *(Syscall.FCNTL, Syscall.FLOCK, Syscall.SPLICE, Syscall.TEE),
+    )
+)
+_FUTEX_WAIT, _FUTEX_LOCK_PI, _FUTEX_WAIT_BITSET = 0, 6, 9
+_FUTEX_WAIT_REQUEUE_PI, _FUTEX_LOCK_PI2 = 11, 13
 
 
 class Wait(NamedTuple):
@@ -94,30 +108,31 @@ def _clock_nanosleep(process: Process, arguments: Arguments) -> Wait:
 
 def _futex(process: Process, arguments: Arguments) -> Wait:
     operation, is_wall = arguments[1] & 0x7F, arguments[1] & 256
-    if operation == 0:  # FUTEX_WAIT
+    if operation == _FUTEX_WAIT:
         return _duration(process, arguments[3], -errno.ETIMEDOUT)
-    if operation in (6, 9, 11, 13):  # LOCK_PI, WAIT_BITSET, WAIT_REQUEUE_PI and LOCK_PI2
-        return _point(process, arguments[3], _REALTIME if is_wall or operation == 6 else _MONOTONIC)
+    if operation in (_FUTEX_LOCK_PI, _FUTEX_WAIT_BITSET, _FUTEX_WAIT_REQUEUE_PI, _FUTEX_LOCK_PI2):
+        clock = _REALTIME if is_wall or operation == _FUTEX_LOCK_PI else _MONOTONIC
+        return _point(process, arguments[3], clock)
     return WORKING
 
 
 _TIMED: Final[dict[int, Callable[[Process, Arguments], Wait]]] = {
-    7: lambda p, a: _milliseconds(p, a[2]),  # poll
-    23: lambda p, a: _selection(p, a[4], 1000),  # select
-    35: lambda p, a: _duration(p, a[0], left_at=a[1]),  # nanosleep
-    128: lambda p, a: _duration(p, a[2], -errno.EAGAIN),  # rt_sigtimedwait
-    202: _futex,
-    220: lambda p, a: _duration(p, a[3], -errno.EAGAIN),  # semtimedop
-    230: _clock_nanosleep,
-    232: lambda p, a: _milliseconds(p, a[3]),  # epoll_wait
-    242: lambda p, a: _point(p, a[4], _REALTIME),  # mq_timedsend
-    243: lambda p, a: _point(p, a[4], _REALTIME),  # mq_timedreceive
-    270: lambda p, a: _selection(p, a[4]),  # pselect6
-    271: lambda p, a: _selection(p, a[2]),  # ppoll
-    281: lambda p, a: _milliseconds(p, a[3]),  # epoll_pwait
-    441: lambda p, a: _duration(p, a[3]),  # epoll_pwait2
-    449: lambda p, a: _point(p, a[3], a[4] & 0xFF),  # futex_waitv
-    455: lambda p, a: _point(p, a[4], a[5] & 0xFF),  # futex_wait
+    Syscall.POLL: lambda p, a: _milliseconds(p, a[2]),
+    Syscall.SELECT: lambda p, a: _selection(p, a[4], 1000),
+    Syscall.NANOSLEEP: lambda p, a: _duration(p, a[0], left_at=a[1]),
+    Syscall.RT_SIGTIMEDWAIT: lambda p, a: _duration(p, a[2], -errno.EAGAIN),
+    Syscall.FUTEX: _futex,
+    Syscall.SEMTIMEDOP: lambda p, a: _duration(p, a[3], -errno.EAGAIN),
+    Syscall.CLOCK_NANOSLEEP: _clock_nanosleep,
+    Syscall.EPOLL_WAIT: lambda p, a: _milliseconds(p, a[3]),
+    Syscall.MQ_TIMEDSEND: lambda p, a: _point(p, a[4], _REALTIME),
+    Syscall.MQ_TIMEDRECEIVE: lambda p, a: _point(p, a[4], _REALTIME),
+    Syscall.PSELECT6: lambda p, a: _selection(p, a[4]),
+    Syscall.PPOLL: lambda p, a: _selection(p, a[2]),
+    Syscall.EPOLL_PWAIT: lambda p, a: _milliseconds(p, a[3]),
+    Syscall.EPOLL_PWAIT2: lambda p, a: _duration(p, a[3]),
+    Syscall.FUTEX_WAITV: lambda p, a: _point(p, a[3], a[4] & 0xFF),
+    Syscall.FUTEX_WAIT: lambda p, a: _point(p, a[4], a[5] & 0xFF),
 }
 
 
@@ -125,7 +140,7 @@ def _socket_timeout(process: Process, call: int, descriptor: int) -> Wait:
     option = socket.SO_RCVTIMEO if call in _READS else socket.SO_SNDTIMEO
     with socket.socket(fileno=process.borrow(descriptor)) as borrowed:
         seconds, fraction = memoryview(borrowed.getsockopt(socket.SOL_SOCKET, option, 16)).cast("q")
-        is_connecting = call == _CONNECT and borrowed.family != socket.AF_UNIX
+        is_connecting = call == Syscall.CONNECT and borrowed.family != socket.AF_UNIX
     if not (length_ns := seconds * SECOND + fraction * 1000):
         return ENDLESS
     result = -errno.EINPROGRESS if is_connecting else -errno.EAGAIN
@@ -148,10 +163,12 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
 
 
 def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
-    """Tell from the kernel's function which call a ``RESTART`` of unknown origin continues."""
+    """Tell from the kernel's function which call a ``restart_syscall`` continues."""
     if b"nanosleep" in sleeps_in:
-        return 230 if arguments[0] in ELAPSED_CLOCKS else 35
-    return 7 if b"poll" in sleeps_in else 202 if b"futex" in sleeps_in else RESTART
+        return Syscall.CLOCK_NANOSLEEP if arguments[0] in ELAPSED_CLOCKS else Syscall.NANOSLEEP
+    if b"poll" in sleeps_in:
+        return Syscall.POLL
+    return Syscall.FUTEX if b"futex" in sleeps_in else Syscall.RESTART_SYSCALL
 
 
 def decode(process: Process, call: int, arguments: Arguments, foreign: Collection[str]) -> Wait:
@@ -167,5 +184,4 @@ def decode(process: Process, call: int, arguments: Arguments, foreign: Collectio
         return WORKING
     if call in _UNTIMED:
         return ENDLESS
-    name = _NAMES.get(call, f"system call {call}")
-    return Wait(hold=f"{process.name} waits in {name}, which is not understood")
+    return Wait(hold=f"{process.name} waits in {syscall_name(call)}, which is not understood")
