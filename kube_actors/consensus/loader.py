@@ -6,6 +6,7 @@ import os
 import runpy
 import traceback
 from collections.abc import Iterator, Mapping
+from difflib import get_close_matches
 from functools import cache
 from importlib import import_module
 from pathlib import Path
@@ -68,7 +69,7 @@ class Protocol:
         if directory := _DIRECTORIES.get(self.node):
             activate(directory)  # A handler may import too.
         if self.node.workload == "register":
-            _warn_of_unknown_functions(self.node.__name__, tuple(self.node.functions))
+            _warn_of_unknown_functions(self.node)
         try:
             self.node.validate(tuple(range(1, nodes + 1)), self.options)
         except ValueError as error:
@@ -77,16 +78,28 @@ class Protocol:
             raise LabError(describe_error(error)) from error
 
 
-@cache
-def _warn_of_unknown_functions(protocol: str, functions: tuple[str, ...]) -> None:
-    for name in functions:
+def _warn_of_unknown_functions(node: type[Node]) -> None:
+    for name in node.functions:
         if name not in ("read", "write", "cas"):
-            logging.getLogger(__name__).warning(
-                "warning: %s.functions has %r, which is not a function of a register and is never "
-                "sent; list some of read, write and cas",
-                protocol,
-                name,
+            _warn_once(
+                f"{node.__name__}.functions has {name!r}, which is not a function of a register "
+                "and is never sent; list some of read, write and cas"
             )
+
+
+def _warn_of_misspellings(node: type[Node]) -> None:
+    """Warn of names such as ``invariant``, which would leave a check or a handler unused."""
+    own = {name for base in node.__mro__ if base not in Node.__mro__ for name in vars(base)}
+    unset = {name for name in dir(Node) if not name.startswith("_")} - own
+    unset.discard("recovers")  # Many protocols have a method `recover`.
+    for name in sorted(own.difference(dir(Node))):
+        if not name.startswith("_") and (meant := get_close_matches(name, unset, 1, 0.9)):
+            _warn_once(f"{node.__name__}.{name} means nothing to the lab; did you mean {meant[0]}?")
+
+
+@cache
+def _warn_once(text: str) -> None:
+    logging.getLogger(__name__).warning("warning: %s", text)
 
 
 def describe_error(error: BaseException) -> str:
@@ -132,6 +145,7 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
     for name in ("invariants", "sometimes", "eventually", "functions", "excluded_faults"):
         if isinstance(getattr(node, name, ()), Iterator):
             raise LabError(f"{node.__name__}.{name} can be read only once: make it a list")
+    _warn_of_misspellings(node)
     for name, value in (options or {}).items():
         if name not in node.defaults:
             known = ", ".join(node.defaults) or "none"
