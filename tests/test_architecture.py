@@ -65,6 +65,11 @@ def test_the_readme_links_to_files_that_exist() -> None:
     assert [link for link in links if not (ROOT / link).is_file()] == []
 
 
+def test_the_readme_shows_the_client_file_of_the_example() -> None:
+    code = read("examples/redis-sentinel/client.py").partition('"""\n\n')[2]
+    assert f"```python\n{code}```" in read("README.md")
+
+
 def test_paths_are_found_in_a_text() -> None:
     text = "See `store/disk/log.py`, `store/` and code such as `a.b`."
     assert named(".py", text) == ["store/disk/log.py"]

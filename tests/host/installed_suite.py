@@ -121,11 +121,11 @@ def test_readme_program(block: Block) -> None:
 
 
 def test_readme_commands() -> None:
-    commands = [command for block in README for command, _ in block.commands]
-    ours = [command for command in commands if command.startswith("kube-actors ")]
+    commands = [(command, block) for block in README for command, _ in block.commands]
+    ours = [(command, block) for command, block in commands if command.startswith("kube-actors ")]
     assert ours
-    for command in ours:
-        cli(command.removeprefix("kube-actors "))
+    for command, block in ours:
+        cli(command.removeprefix("kube-actors "), code=int(block.note.removeprefix("exit ") or 0))
 
 
 def test_run_returns_the_exit_code_and_removes_the_kubeconfig() -> None:
