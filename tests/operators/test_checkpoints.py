@@ -309,7 +309,7 @@ def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     # After a crash, the operator tells the test and then blocks for real.
     stuck = tmp_path / "stuck"
     os.mkfifo(stuck)
-    notify = f"open({str(stuck)!r}, 'w').write(tempfile.gettempdir())"
+    notify = f"open({str(stuck)!r}, 'w').write(tempfile.gettempdir() + chr(10))"
     main = f"""
     import tempfile
     if {RESTARTED}: {notify}; os.read(os.pipe()[0], 1)
@@ -326,7 +326,8 @@ def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     command += [*options.split(), f"--step={tmp_path}/order.yaml", f"--jobs={jobs}"]
     with subprocess.Popen(command, env=env, start_new_session=True) as child:
         # The files of a forked run are one level deeper than those of a run from boot.
-        assert len(Path(stuck.read_text()).relative_to(temporary).parts) == 3
+        directories = stuck.read_text().splitlines()  # Two jobs may write at once.
+        assert {len(Path(each).relative_to(temporary).parts) for each in directories} == {3}
         marker = f"PYTHON_MARK={tmp_path}".encode()
         running = list(processes_with(marker))
         send_signal = os.killpg if number == signal.SIGINT else os.kill
