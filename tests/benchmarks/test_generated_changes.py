@@ -4,8 +4,9 @@ import pytest
 
 from benchmarks.lab.blind_spots import rows, search
 from benchmarks.lab.generated import changes
+from benchmarks.lab.generated.durability import _with_hook
 from kube_actors.consensus.protocols.abd import Abd
-from kube_actors.lab import Stepper
+from kube_actors.lab import Stepper, explore, load_protocol
 
 
 @pytest.fixture(scope="module")
@@ -38,6 +39,13 @@ def test_change_replies_before_any_sync(abd):
     assert stored_everywhere(Abd, slow_disks=True).replies == {}
     hurried = abd["sends before the sync on store"]()
     assert stored_everywhere(hurried, slow_disks=True).replies == {1: None}
+
+
+@pytest.mark.parametrize("protocol", ["abd", "epaxos", "multi-paxos", "raft", "viewstamped"])
+def test_a_subclass_that_changes_nothing_passes_the_search(protocol):
+    unchanged = _with_hook(load_protocol(protocol).node, lambda *_: None)
+    result = explore(unchanged, walks=1)
+    assert (result.violation, result.walk_steps > 0) == (None, True)
 
 
 def test_changed_comparison_replaces_the_code_of_its_function(abd, monkeypatch):

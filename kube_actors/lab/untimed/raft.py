@@ -27,22 +27,22 @@ class RaftTimers(Node):
 
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
         """Start the Raft node from its durable records, and arm these timers."""
-        self._handle(super().on_start, out, records)
+        self.__handle(super().on_start, out, records)
         if not self.keeps_ticks and self.raft._state.config.read_only is ReadOnly.LEASE:
             raise LabError("lease reads depend on clocks; check them with a seeded run")
 
     def on_message(self, out: Effects, source: int, message: Any) -> None:
         """Handle a message."""
-        self._handle(super().on_message, out, source, message)
+        self.__handle(super().on_message, out, source, message)
 
     def on_request(self, out: Effects, request: Request) -> None:
         """Handle a request."""
-        self._handle(super().on_request, out, request)
+        self.__handle(super().on_request, out, request)
 
     def on_durable(self, out: Effects, token: Any) -> None:
         """Handle the completion of a write."""
         self._writes_pending -= 1
-        self._handle(super().on_durable, out, token)
+        self.__handle(super().on_durable, out, token)
 
     def on_timer(self, out: Effects, name: str) -> None:
         """Advance Raft's counter for the named timer to its timeout, and then tick Raft once."""
@@ -54,9 +54,10 @@ class RaftTimers(Node):
         elif name == "check-quorum":
             state.heard.clear()
         is_raft_timer = name in ("election", "heartbeat", "check-quorum")
-        self._handle(super().on_timer, out, "tick" if is_raft_timer else name)
+        self.__handle(super().on_timer, out, "tick" if is_raft_timer else name)
 
-    def _handle(self, handler: Callable[..., None], out: Effects, *arguments: Any) -> None:
+    # Mangled, so that it overrides no method of the user's subclass.
+    def __handle(self, handler: Callable[..., None], out: Effects, *arguments: Any) -> None:
         """Run a handler, set the timers of the node's role, and normalize Raft's counters."""
         writes_before = len(out.writes)
         handler(out, *arguments)
