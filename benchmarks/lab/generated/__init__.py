@@ -4,6 +4,7 @@ No person chooses a change, so some are harmless. One counts as a bug once a sea
 """
 
 from collections.abc import Callable
+from functools import cache
 from random import Random
 
 from benchmarks.lab.generated.comparisons import changed_comparisons
@@ -18,6 +19,7 @@ _RAFT_MODULES = (
 )
 
 
+@cache  # A search may run its file again, when a module has been patched already.
 def changes(protocol: str) -> dict[str, Callable[[], type[Node]]]:
     """Name each change of a protocol, in a seeded order, with a function that makes it.
 
