@@ -36,7 +36,7 @@ _SLEEPS: Final = b"voluntary_ctxt_switches"
 
 
 class _State(Enum):
-    """What the tracer knows of a thread's wait.
+    """The state of a thread's wait, as the tracer knows it.
 
     A read that finds the thread in a wait leads to ASLEEP, from any state but EXPIRING. A stop
     leads to INTERRUPTED or UNKNOWN. Only ``expire`` leads to EXPIRING.
@@ -53,7 +53,7 @@ class _State(Enum):
 
 
 class _JobControl(Enum):
-    """Where a thread is between SIGSTOP and SIGCONT, which may interrupt a wait for good."""
+    """The job-control state of a thread. SIGSTOP and SIGCONT may interrupt a wait for good."""
 
     NONE = auto()
     SIGNALLED = auto()
