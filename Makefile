@@ -7,7 +7,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 COMPILED := $(VENV)/.compiled
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
-PLATFORMS ?= 3.14 3.15 windows
+PLATFORMS ?= 3.14 3.15 windows macos
 # One more than there are cores, because many tests wait for real processes.
 WORKERS ?= $(shell $(PYTHON) -c 'import os; print(os.cpu_count() + 1)')
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal

@@ -3,7 +3,9 @@
 import gc
 import logging
 import os
+import resource
 import signal
+import tempfile
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -55,6 +57,10 @@ os.environ["GOGC"] = "400"
 # A shell starts a background job with SIGINT ignored, and children would inherit that.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+# macOS allows 256 descriptors unless a program asks for more; Linux, 1,024.
+_soft, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+if 0 <= _soft < 1024:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, _hard))
 
 pytest_plugins = ["tests.suites", "tests.time_limit"]
 
@@ -69,6 +75,13 @@ def pytest_generate_tests(metafunc):
 def anyio_backend(request: pytest.FixtureRequest) -> tuple[str, dict[str, Any]]:
     real_time = request.node.get_closest_marker("real_time") is not None
     return backend_options(getattr(request, "param", "asyncio"), real_time=real_time)
+
+
+@pytest.fixture
+def socket_directory():
+    """A directory with a short path: on macOS, ``tmp_path`` is too long for a Unix socket."""
+    with tempfile.TemporaryDirectory() as directory:
+        yield Path(directory)
 
 
 @pytest.fixture

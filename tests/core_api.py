@@ -137,4 +137,4 @@ def valid_arguments(label, function, values):
         each.name: own.get(each.name, values.get(each.name, 1))
         for each in parameters(function)
         if each.default is each.empty or each.name in own
-    }
+    } | ({"runtime": "simulated"} if label == "BlockingCluster" else {})

@@ -1,17 +1,18 @@
 """The rules of the three suites, as a pytest plugin.
 
 A test belongs to ``make test`` unless it is marked ``system`` or ``soak``. A skip hides a check, so
-on Linux it is a failure in ``make test``, and under ``CI=true`` in the system tests too.
+on Linux it is a failure in ``make test``, and under ``CI=true`` in the system tests too. Other
+platforms skip the tests that are marked ``linux``.
 """
 
 import os
 import re
 import secrets
-import sys
 from functools import cache
 
 import pytest
 
+from kube_actors.host import runs_processes
 from tests.programs import find_program
 
 ALLOWED_SKIPS = (
@@ -24,6 +25,7 @@ ALLOWED_SKIPS = (
 MOSTLY_WAITING = ("tests/etcd/", "tests/faults/", "tests/node/real/", "tests/processes/")
 """The folders whose system tests spend most of their time waiting for real processes."""
 
+_IS_LINUX = runs_processes()
 _ONLY_SYSTEM = re.compile(rb"^pytestmark = .*pytest\.mark\.system\b", re.MULTILINE)
 
 # Workers inherit the variable, so they agree on it.
@@ -77,6 +79,8 @@ def pytest_collection_modifyitems(config, items):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
+    if (marker := item.get_closest_marker("linux")) and not _IS_LINUX:
+        pytest.skip(f"it needs Linux, for {marker.args[0]}")
     for marker in item.iter_markers("system"):
         for name in marker.args:
             if find_program(name) is None:
@@ -84,7 +88,7 @@ def pytest_runtest_setup(item):
 
 
 def _reject_skip(report, is_system: bool) -> None:
-    if not report.skipped or hasattr(report, "wasxfail") or sys.platform != "linux":
+    if not report.skipped or hasattr(report, "wasxfail") or not _IS_LINUX:
         return
     reason = report.longrepr[2].removeprefix("Skipped: ")
     if not is_system:

@@ -273,7 +273,10 @@ async def test_odd_values_that_worked_in_a_release_still_do():
         (lambda c: c.client.update(c.client.get("cm", "a")), "obj takes .* lacks an `await`"),
         (lambda c: c.faults.inject(Kill), r"fault takes .* write Kill\(…\)"),
         (lambda c: Cluster(timings=Timings(renew_deadline_s=20)), "timings: lease_duration_s"),
-        (lambda c: BlockingCluster(backend="curio"), "backend takes 'asyncio' or 'trio'"),
+        (
+            lambda c: BlockingCluster(runtime="simulated", backend="curio"),
+            "backend takes 'asyncio' or 'trio'",
+        ),
     ],
 )
 async def test_an_error_has_the_remedy(mistake, text):

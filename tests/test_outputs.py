@@ -96,10 +96,11 @@ DIRECTORIES = {
 
 
 def each(table):
-    rows = [
-        pytest.param(output, id=name, marks=[pytest.mark.system] if output.is_slow else [])
-        for name, output in table.items()
-    ]
+    def marks(name, output):
+        linux = [pytest.mark.linux("addresses in 127.0.0.0/8")] * (name == "pki init")
+        return [pytest.mark.system] * output.is_slow + linux
+
+    rows = [pytest.param(row, id=name, marks=marks(name, row)) for name, row in table.items()]
     return pytest.mark.parametrize("output", rows)
 
 
@@ -155,7 +156,8 @@ def fail_writes(monkeypatch, error, after=0):
     allowed = iter(range(after))
 
     def sync_file(descriptor):
-        is_below = os.readlink(f"/proc/self/fd/{descriptor}").startswith(os.getcwd())
+        status = os.fstat(descriptor)
+        is_below = any(os.path.samestat(status, path.lstat()) for path in Path().rglob("*"))
         if is_below and next(allowed, None) is None:
             raise error
 
@@ -275,12 +277,14 @@ def test_a_plot_destroys_no_other_figure(name, write, caplog):
 
 
 @pytest.mark.parametrize("name", ["m1.key", "m1.crt"])
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_pki_issue_names_the_file_that_is_in_its_way(name, write):
     write(Output("pki init pki"))
     Path("pki", name).write_text(FOREIGN)
     assert f"{name} already exists" in write(Output("pki issue pki m1"))
 
 
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_a_failed_directory_is_reported_by_the_name_that_the_user_gave(write, monkeypatch):
     fail_writes(monkeypatch, OSError(errno.ENOSPC, "No space left"))
     assert write(Output("pki init new")) == "error: cannot write new: No space left\n"
@@ -303,6 +307,7 @@ def test_a_refusal_comes_before_the_run(write):
         ("test --save-config --dry-run --runs 3", 0),
     ],
 )
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_an_interrupt_leaves_no_part_that_blocks_the_next_attempt(line, after, write):
     write(Output("pki init pki"))
     Path("kube-actors-test.yaml").write_text("operator: ./mine\n")

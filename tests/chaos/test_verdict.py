@@ -189,7 +189,8 @@ def test_what_the_pods_report_is_checked(bug, tmp_path):
     cluster = {"images": {"web": PythonImage(tmp_path)}}
     result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]"), cluster=cluster), 0)
     assert (result.violation.invariant if result.violation else "none") == bug
-    assert chaos.remarks([result], []) == ["warning: sometimes 'retried' never held"]
+    remarks = [each for each in chaos.remarks([result], []) if "no mount namespace" not in each]
+    assert remarks == ["warning: sometimes 'retried' never held"]
     assert result.unmeasured == {
         "service/default/web": "before any fault, requests were refused by a running pod"
     }

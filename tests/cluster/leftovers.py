@@ -13,6 +13,8 @@ import sniffio
 import trio
 from attrs import frozen
 
+from tests.descriptors import descriptor_types
+
 
 @frozen
 class Traces:
@@ -28,17 +30,6 @@ def _tasks() -> int:
     if sniffio.current_async_library() == "asyncio":
         return len(asyncio.all_tasks())
     return trio.lowlevel.current_statistics().tasks_living
-
-
-def _descriptors() -> tuple[str, ...]:
-    found = []
-    for name in os.listdir("/proc/self/fd"):
-        with suppress(OSError):
-            target = os.readlink(f"/proc/self/fd/{name}")
-            # The directory that is being listed, and what pytest itself captures to.
-            if not target.startswith(("/proc/", "/tmp/", "/dev/")):
-                found.append(target.partition(":")[0])
-    return tuple(sorted(found))
 
 
 def processes_below(directory: Path) -> tuple[str, ...]:
@@ -60,7 +51,7 @@ def traces(scratch: Path) -> Traces:
             children.append(" ".join(child.as_dict(["cmdline"], ["zombie"])["cmdline"]))
     return Traces(
         _tasks(),
-        _descriptors(),
+        tuple(descriptor_types()),
         (*children, *processes_below(scratch)),
         tuple(sorted(str(p) for p in scratch.rglob("*"))),
     )

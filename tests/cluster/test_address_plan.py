@@ -8,6 +8,7 @@ from kube_actors.cluster import claim_block
 from kube_actors.cluster.addresses import SIMULATED_PLAN, real_plan
 
 
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_two_claims_hold_different_blocks_and_a_closed_one_is_free_again() -> None:
     first = claim_block(7)
     second = claim_block(7)

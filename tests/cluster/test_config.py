@@ -26,6 +26,7 @@ def test_an_unknown_runtime_and_a_negative_count_are_refused() -> None:
         Cluster(nodes=-1)
 
 
+@pytest.mark.linux("real pods")
 def test_nodes_are_named_in_order_and_names_are_unique() -> None:
     specs = Cluster(nodes=[NodeSpec(), NodeSpec(name="gpu", runtime="simulated")]).config.nodes
     assert [(spec.name, spec.runtime) for spec in specs] == [
@@ -37,6 +38,7 @@ def test_nodes_are_named_in_order_and_names_are_unique() -> None:
 
 
 def test_a_label_that_a_node_may_not_give_itself_is_refused() -> None:
-    assert Cluster(nodes=[NodeSpec(labels={"disk": "ssd", "topology.kubernetes.io/zone": "a"})])
+    labels = {"disk": "ssd", "topology.kubernetes.io/zone": "a"}
+    assert Cluster(nodes=[NodeSpec(runtime="simulated", labels=labels)])
     with pytest.raises(InvalidConfig, match="may not give itself the label node-role"):
-        Cluster(nodes=[NodeSpec(labels={"node-role.kubernetes.io/web": ""})])
+        Cluster(nodes=[NodeSpec(runtime="simulated", labels={"node-role.kubernetes.io/web": ""})])

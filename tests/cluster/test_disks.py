@@ -1,7 +1,6 @@
 """What becomes of a cluster when a master's disk fails."""
 
 import copy
-import os
 from pathlib import Path
 
 import anyio
@@ -14,6 +13,7 @@ from kube_actors.cluster.disks import StoreDisks
 from kube_actors.raft import HardState
 from kube_actors.store import DiskFailed, MemoryDisk
 from tests.cluster.few_controllers import only
+from tests.host.failing_sync import replace_sync
 
 from .test_faults import state, works
 
@@ -64,7 +64,7 @@ async def test_a_directory_whose_sync_failed_is_not_opened_again(
     disk = disks.open(1)
     await disk.open()
     with monkeypatch.context() as patch:
-        patch.setattr(os, "fdatasync", fail)
+        replace_sync(patch, fail)
         with pytest.raises(DiskFailed):
             await disk.save(HardState(1, 1, 0), ())
     await disk.close()

@@ -19,6 +19,7 @@ from tests.polling import NotYet, eventually
 
 @pytest.mark.anyio
 @pytest.mark.real_time
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 async def test_a_cluster_answers_for_its_services() -> None:
     async with Cluster(1, 1) as cluster:
         address, _, port = (await cluster.status())["dns"].rpartition(":")
@@ -42,6 +43,7 @@ async def test_a_cluster_answers_for_its_services() -> None:
         free.bind((address, int(port)))
 
 
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_pods_are_sent_only_where_their_resolver_can_ask() -> None:
     plan = real_plan(249)
     with dns_sockets(plan, wanted=True) as first:

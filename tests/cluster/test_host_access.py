@@ -57,7 +57,11 @@ def test_a_pod_reaches_an_allowed_port_by_name(options, user, other_port):
     ("options", "reason"),
     [
         ({"runtime": "simulated"}, "simulated pods have no way to the machine"),
-        ({"runtime": "process", "isolation": "none"}, "reach the machine at 127.0.0.1"),
+        pytest.param(
+            {"runtime": "process", "isolation": "none"},
+            "reach the machine at 127.0.0.1",
+            marks=pytest.mark.linux("real pods"),
+        ),
         ({"allow_host_ports": [0]}, "a list of ports from 1 to 65535"),
     ],
 )

@@ -136,7 +136,8 @@ async def test_only_admission_for_leases_makes_renewals_written(
     resource: str, sees_renewals: bool
 ) -> None:
     admission = [Mutating(resource, lambda obj, request: None)]
-    async with Cluster(1, 1, timings=Timings(lazy_leases=True), admission=admission) as cluster:
+    timings = Timings(lazy_leases=True)
+    async with Cluster(1, 1, runtime="simulated", timings=timings, admission=admission) as cluster:
         await anyio.sleep(5)
         before = await cluster.store.current_revision()
         await anyio.sleep(30)

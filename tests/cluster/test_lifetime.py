@@ -19,6 +19,7 @@ from kube_actors.cluster import (
     Timings,
 )
 from kube_actors.cluster.addresses import hold_block
+from kube_actors.host import runs_processes
 from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.cluster.leftovers import nothing_left, traces
 from tests.polling import NotYet, eventually, turns
@@ -137,7 +138,7 @@ async def test_cancelling_at_any_time_leaves_nothing(scratch: Path, seconds: flo
 
 async def test_a_cluster_that_is_never_entered_does_nothing(scratch: Path) -> None:
     async with nothing_left(scratch):
-        Cluster(masters=3, nodes=3)
+        Cluster(masters=3, nodes=3, runtime="process" if runs_processes() else "simulated")
 
 
 @pytest.mark.both_loops

@@ -30,6 +30,7 @@ def open_to_others(directory: Path) -> list[str]:
     return found
 
 
+@pytest.mark.linux("real pods")
 async def test_a_clusters_directory_its_keys_its_kubeconfig_and_its_nodes(tmp_path: Path) -> None:
     data = tmp_path / "deep" / "data"
     async with Cluster(masters=1, nodes=1, data_dir=data) as cluster:

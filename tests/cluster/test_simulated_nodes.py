@@ -46,6 +46,7 @@ async def test_a_script_that_fails_makes_a_pod_back_off() -> None:
         await cluster.wait_for("pod/never", path, timeout_s=120)
 
 
+@pytest.mark.linux("real pods")
 async def test_a_process_node_takes_no_script() -> None:
     with pytest.raises(InvalidConfig, match="script"):
         Cluster(nodes=[NodeSpec(script=Script())])

@@ -55,6 +55,7 @@ def test_an_image_is_a_command_in_several_texts(command: Any) -> None:
         Cluster(images={"mine": command})
 
 
+@pytest.mark.linux("real pods")
 def test_images_are_not_run_without_namespaces() -> None:
     with pytest.raises(InvalidConfig, match="crun runs images in namespaces"):
         NodeSpec("crun", isolation="none").check_machine()

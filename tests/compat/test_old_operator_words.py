@@ -40,6 +40,7 @@ trials: Any = importlib.import_module("kube_actors.trials")
 
 
 @pytest.mark.parametrize(("old", "new"), FAULTS.items())
+@pytest.mark.linux("operators as commands")
 def test_an_old_fault_works_in_the_python_api(old: str, new: str) -> None:
     assert trials.Trial(trials.Command("true"), faults=[old]).faults == {new}
     mishap = trials.Mishap(kind=old, step=1)
@@ -48,6 +49,7 @@ def test_an_old_fault_works_in_the_python_api(old: str, new: str) -> None:
 
 
 @pytest.mark.parametrize(("old", "new"), ORACLES.items())
+@pytest.mark.linux("operators as commands")
 def test_an_old_oracle_works_in_the_python_api(old: str, new: str) -> None:
     assert trials.Trial(trials.Command("true"), without=old).without == {new}
     record = trials.Record(0, breaches={old: "why"})

@@ -22,7 +22,12 @@ from kube_actors.dns import DnsConfig, DnsSockets, open_sockets, run_dns
 from tests.controllers.plane import Plane, plane
 from tests.polling import NotYet, eventually
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.real_time,
+    pytest.mark.both_loops,
+    pytest.mark.linux("addresses in 127.0.0.0/8"),
+]
 SVC = "default.svc.cluster.local"
 POD = "10-1-0-9.default.pod.cluster.local"
 

@@ -13,18 +13,20 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 
 async def test_nobody_else_may_connect_from_the_first_moment(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    socket_directory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def late(path: Any, mode: int) -> None:
         """What mends the mode afterwards comes too late."""
 
     monkeypatch.setattr(Path, "chmod", late)
-    async with await listen_privately(tmp_path / "s"):
-        assert stat.S_IMODE((tmp_path / "s").stat().st_mode) == 0o600
+    async with await listen_privately(socket_directory / "s"):
+        assert stat.S_IMODE((socket_directory / "s").stat().st_mode) == 0o600
 
 
-async def test_what_a_dead_process_left_is_replaced_and_nothing_else(tmp_path: Path) -> None:
-    path = tmp_path / "s"
+async def test_what_a_dead_process_left_is_replaced_and_nothing_else(
+    socket_directory: Path,
+) -> None:
+    path = socket_directory / "s"
     async with await listen_privately(path):
         with pytest.raises(OSError, match="another process is listening on it"):
             await listen_privately(path)

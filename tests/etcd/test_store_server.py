@@ -151,13 +151,15 @@ def test_bad_options_are_rejected_in_one_line(
 
 
 @pytest.mark.anyio
-async def test_a_taken_port_is_named_and_the_others_are_closed_again(tmp_path: Path) -> None:
+async def test_a_taken_port_is_named_and_the_others_are_closed_again(
+    socket_directory: Path,
+) -> None:
     with socket.socket(socket.AF_UNIX) as taken:
-        taken.bind(f"{tmp_path}/s.2")
+        taken.bind(f"{socket_directory}/s.2")
         taken.listen()
         with pytest.raises(OSError, match=r"cannot serve etcd at unix://.*/s\.2"):
-            await StoreServer(3, listen=f"unix:{tmp_path}/s").start()
-    assert not await anyio.Path(tmp_path, "s").exists()
+            await StoreServer(3, listen=f"unix:{socket_directory}/s").start()
+    assert not await anyio.Path(socket_directory, "s").exists()
 
 
 @contextmanager

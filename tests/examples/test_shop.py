@@ -9,7 +9,7 @@ import anyio
 import pytest
 
 SHOP = Path(__file__).parents[2] / "examples" / "shop"
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs fork and namespaces")
+pytestmark = pytest.mark.linux("namespaces")
 BROKEN = {
     "retry": "an order is charged once",
     "fsync": "a confirmed order is kept",

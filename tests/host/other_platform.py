@@ -1,12 +1,11 @@
 """Run a program as far as possible as macOS or Windows would: ``python -m … NAME CODE``.
 
-What that platform's Python lacks is removed. The libraries that choose their implementation by
+For Windows, what its Python lacks is removed. The libraries that choose their implementation by
 ``sys.platform`` are imported before.
 """
 
 import asyncio
 import ctypes
-import fcntl
 import importlib
 import os
 import select
@@ -18,7 +17,9 @@ import sys
 from multiprocessing.process import BaseProcess
 from typing import Any
 
-_NOT_ON_MACOS = {
+from tests.host import macos
+
+_ONLY_ON_LINUX = {
     os: "posix_fallocate fdatasync pipe2 O_PATH O_TMPFILE O_DIRECT sched_getaffinity pidfd_open",
     select: "epoll EPOLLIN",
     socket: "TCP_KEEPIDLE TCP_USER_TIMEOUT TCP_CORK SO_PEERCRED AF_NETLINK AF_PACKET",
@@ -41,14 +42,12 @@ def _remove(names: dict[Any, str]) -> None:
 
 
 def _macos() -> None:
-    def control(descriptor: int, command: int, *rest: Any) -> Any:
-        if command != 51:
-            return real(descriptor, command, *rest)
+    def sync(descriptor: int) -> None:
         os.environ["FULLY_SYNCED"] = "yes"
-        return fsync(descriptor)
+        fsync(descriptor)
 
-    real, fsync = fcntl.fcntl, os.fsync
-    vars(fcntl).update(F_FULLFSYNC=51, fcntl=control)
+    fsync, os.fsync = os.fsync, sync
+    macos.imitate()  # Its F_FULLFSYNC calls that.
     del os.fsync  # It is there, but makes nothing durable.
 
 
@@ -59,6 +58,15 @@ def _windows() -> None:
     def no_library(*_: Any, **__: Any) -> None:
         raise TypeError("argument of type 'NoneType' is not iterable")
 
+    for library in (
+        "trio",
+        "platformdirs",
+        "anyio._backends._asyncio",
+        "multiprocessing.connection",
+    ):
+        importlib.import_module(library)
+    vars(selectors)["DefaultSelector"] = selectors.SelectSelector
+    _remove(_ONLY_ON_LINUX)
     _remove(_NOT_ON_WINDOWS)
     BaseProcess.kill = BaseProcess.terminate  # type: ignore[method-assign]
     subprocess.Popen.kill = subprocess.Popen.terminate  # type: ignore[method-assign]
@@ -69,14 +77,5 @@ def _windows() -> None:
 
 
 if __name__ == "__main__":
-    for library in (
-        "trio",
-        "platformdirs",
-        "anyio._backends._asyncio",
-        "multiprocessing.connection",
-    ):
-        importlib.import_module(library)
-    vars(selectors)["DefaultSelector"] = selectors.SelectSelector
-    _remove(_NOT_ON_MACOS)
     {"macos": _macos, "windows": _windows}[sys.argv.pop(1)]()
     exec(sys.argv.pop(1), {"__name__": "program"})

@@ -44,6 +44,7 @@ async def test_a_failed_network_tool_raises():
 
 @pytest.mark.anyio
 @pytest.mark.real_time
+@pytest.mark.linux("real pods")
 async def test_a_pod_fails_with_the_cause_if_the_kernel_keeps_no_status(monkeypatch):
     monkeypatch.setattr(group, "pidfd_exit_status", lambda _: None)
     async with Cluster(masters=1, nodes=1, isolation="none") as cluster:

@@ -84,7 +84,7 @@ def test_powerless_namespaces_are_never_a_finding_and_hide_none(tmp_path, words,
     assert (done.returncode, said in output, "Traceback" in output) == (code, True, False), output
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="subordinate IDs need Linux")
+@pytest.mark.linux("subordinate IDs")
 @pytest.mark.parametrize(("tracer", "remedy"), [(0, "sandbox"), (7, "unshare --map-auto")])
 def test_ids_that_only_a_tracer_keeps_away_need_unshare(monkeypatch, tracer, remedy):
     monkeypatch.setattr(namespaces, "has_other_ids", lambda: False)

@@ -157,10 +157,40 @@ def test_only_an_unsupported_full_sync_is_replaced_by_fsync(
 def test_a_file_is_allocated_and_written_without_positional_calls(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delattr(os, "posix_fallocate")
+    monkeypatch.delattr(os, "posix_fallocate", raising=False)
     monkeypatch.delattr(os, "pwritev")
     size = (1 << 20) + 5
     with (tmp_path / "file").open("w+b", buffering=0) as file:
         allocate(file.fileno(), size)
         assert write_at(file.fileno(), [b"a", b"\nb"], 2) == 3
         assert read_at(file.fileno(), 2 * size, 0) == b"\0\0a\nb".ljust(size, b"\0")
+
+
+LACKS = """
+import ctypes, os, socket, subprocess, sys, pathlib
+print(sys.platform)
+for attempt in (
+    lambda: os.eventfd(0),
+    lambda: pathlib.Path("/proc/self/status").stat(),
+    lambda: os.listdir("/sys"),
+    lambda: socket.socket().bind(("127.0.0.2", 0)),
+    lambda: socket.socket(socket.AF_UNIX).bind("\\0abstract"),
+    lambda: subprocess.run(["unshare", "--version"]),
+    lambda: ctypes.CDLL(None).prctl,
+):
+    try:
+        print("works:", attempt())
+    except (AttributeError, OSError):
+        print("missing")
+"""
+
+
+def test_the_imitation_of_macos_lacks_what_only_linux_has() -> None:
+    assert output_of(on("macos", LACKS)) == ["darwin", *["missing"] * 7]
+
+
+def test_pki_init_on_macos_says_that_it_needs_linux(tmp_path: Path) -> None:
+    command = on("macos", COMMAND, "pki", "init", tmp_path / "pki")
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert (done.returncode, "use Linux" in done.stderr) == (1, True), done.stderr
+    assert os.listdir(tmp_path) == []

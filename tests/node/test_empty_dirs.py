@@ -1,7 +1,5 @@
 """How long the emptyDir volumes of real pods last."""
 
-import sys
-
 import pytest
 
 from kube_actors import Cluster
@@ -10,7 +8,7 @@ from tests.polling import until
 pytestmark = [
     pytest.mark.anyio,
     pytest.mark.real_time,
-    pytest.mark.skipif(sys.platform != "linux", reason="real pods need Linux"),
+    pytest.mark.linux("real pods"),
 ]
 POD = """
 apiVersion: v1

@@ -8,7 +8,7 @@ import pytest
 from tests.client.fake_apiserver import config_map
 from tests.node.test_kubelet_process import open_process_node, shell
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.linux("real pods")]
 
 
 async def test_a_sub_path_may_not_lead_out_even_after_expansion_or_through_a_link(

@@ -21,7 +21,7 @@ from tests.client.fake_apiserver import config_map
 from tests.node.kubelet_world import NODE, Node, open_node
 from tests.polling import NotYet, eventually, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.linux("real pods")]
 
 
 @asynccontextmanager

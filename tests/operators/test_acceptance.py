@@ -11,7 +11,6 @@ from click.testing import CliRunner
 from kube_actors.cli import main
 from kube_actors.faults import Traced
 from kube_actors.operators import (
-    Command,
     Diagnosis,
     Difference,
     InvalidTest,
@@ -30,6 +29,7 @@ from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.report.verdict import RunResult
 from kube_actors.operators.search.acceptance import conclude, is_accepted, read_accepted
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
+from tests.operators.never_run import never_run
 
 CRASH = "crash-after,step=1,verb=create,resource=secrets"
 ERROR = "api-status:500,step=1,verb=create,resource=configmaps"
@@ -111,4 +111,4 @@ def test_the_command_passes_once_its_finding_is_accepted(tmp_path: Path) -> None
     ],
 )
 def test_the_operator_is_named_after_its_program(line: str, name: str) -> None:
-    assert operator_name(OperatorTest(Command(line, skip_idle=False))) == name
+    assert operator_name(OperatorTest(never_run(line))) == name

@@ -51,6 +51,7 @@ def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
     assert open_cache().load("run") is None
 
 
+@pytest.mark.linux("operators as commands")
 def test_changed_options_or_environment_invalidate_the_cache(
     root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

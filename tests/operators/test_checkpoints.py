@@ -35,7 +35,7 @@ from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test
 from tests.operators.scripts import ORDER, script
 
 pytestmark = [
-    pytest.mark.skipif(sys.platform != "linux", reason="runs are forked only on Linux"),
+    pytest.mark.linux("forked runs"),
     pytest.mark.filterwarnings("ignore:This process .* is multi-threaded"),
 ]
 

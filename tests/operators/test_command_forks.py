@@ -17,6 +17,7 @@ from tests.operators.deployment.test_pod import EXPECTED, as_process
 from tests.operators.widgets import manifests, widget
 
 
+@pytest.mark.linux("operators as commands")
 def test_command_on_the_machines_network_is_not_forked() -> None:
     assert not checkpoints.can_fork(OperatorTest(Command("true")))
 
@@ -45,6 +46,7 @@ def test_forks_share_one_boot_and_serve_the_api_and_webhooks(
 
 
 @pytest.mark.parametrize(("is_coarse", "counts"), [(False, (1, 0)), (True, (0, 1))])
+@pytest.mark.linux("operators as commands")
 def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
     monkeypatch: pytest.MonkeyPatch, is_coarse: bool, counts: tuple[int, int]
 ) -> None:
@@ -58,6 +60,7 @@ def test_safety_violation_after_coarse_jumps_must_recur_to_be_a_finding(
 
 
 @pytest.mark.parametrize(("is_forked", "jobs"), [(False, 2), (True, 4)])
+@pytest.mark.linux("operators as commands")
 def test_two_forks_share_a_core(
     monkeypatch: pytest.MonkeyPatch, is_forked: bool, jobs: int
 ) -> None:
@@ -68,6 +71,7 @@ def test_two_forks_share_a_core(
     assert default_jobs(OperatorTest(Command("true"))) == jobs
 
 
+@pytest.mark.linux("operators as commands")
 def test_violation_in_only_the_long_run_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     crashed = Record(0)
     crashed.violate("alive", "it has ended 3 times")

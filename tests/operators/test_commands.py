@@ -99,7 +99,12 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     ("arguments", "code", "message"),
     [
         ((), 2, "give either --operator"),
-        (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
+        pytest.param(
+            ("--operator", "true", "--masters", "2"),
+            2,
+            "use 1, 3 or 5",
+            marks=pytest.mark.linux("operators as commands"),
+        ),
         pytest.param(("--operator", "./nothing"), 2, "cannot be run", marks=pytest.mark.system),
         pytest.param(
             ("--operator", "echo A_URL is not set; false"),

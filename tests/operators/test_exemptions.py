@@ -18,7 +18,7 @@ from attrs import evolve
 import kube_actors
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
-from kube_actors.operators import Command, InjectionPoint, Mask, OperatorTest, Scenario
+from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
 from kube_actors.operators.judge import Drift, exemptions
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
@@ -47,6 +47,7 @@ from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
 from kube_actors.operators.search import Baseline, confirmation
+from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, condition, data, status, writing
 
 HANDLED = "kopf.zalando.org/last-handled-configuration"
@@ -73,7 +74,7 @@ def case_of(exemption: Exemption) -> Callable[[Case], Case]:
 
 
 def a_test(**options: Any) -> OperatorTest:
-    return OperatorTest(Command("true", skip_idle=False), steps="wait 1s", **options)
+    return OperatorTest(never_run(), steps="wait 1s", **options)
 
 
 def compared(record: Record, expected: Record, mask: Mask | None = None, **options: Any) -> Judged:

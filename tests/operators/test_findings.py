@@ -115,6 +115,7 @@ def test_an_unfinished_object_is_an_unmet_goal(annotation: str, status: Any, mes
     )
 
 
+@pytest.mark.linux("operators as commands")
 def test_generated_regression_test_repeats_the_arguments_and_faults() -> None:
     line = 'run "a\\b" \n é'
     point = InjectionPoint("conflict", 1, "update", "pods", 2)

@@ -144,7 +144,7 @@ print(round(time.time()))
     assert run(folder, text) == ["86410", note, "it has exited"]
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs seccomp")
+@pytest.mark.linux("seccomp")
 def test_c_code_cannot_connect_to_real_tcp_udp_or_unix_sockets(folder: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as tcp, socket.socket(socket.AF_UNIX) as unix:
         path = str(folder / "s")
@@ -171,7 +171,7 @@ def test_guest_sees_its_arguments_and_files_but_no_host_modules(folder: Path) ->
 import os, pathlib, sys
 print(sys.argv[1:], os.listdir("/no/such"), pathlib.Path("/no/such/folder/tls.key").read_text())
 print({"unittest", "pytest", "kube_actors", "anyio"} & set(sys.modules))
-print(open("/run/no-such/token").read())
+print(open(os.path.realpath("/var/run") + "/no-such/token").read())
 import unittest
 """
     for _ in range(2):
@@ -253,6 +253,7 @@ asyncio.run(main())
     assert run(folder, text)[0] == "(b'x', None) 3 86400.0"
 
 
+@pytest.mark.linux("trio on epoll: kqueue is not simulated")
 def test_trio_sleeps_runs_threads_and_reads_sockets(folder: Path) -> None:
     text = """
 import time, trio

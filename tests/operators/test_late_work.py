@@ -2,9 +2,10 @@
 
 import pytest
 
-from kube_actors.operators import Command, Mask, OperatorTest, search
+from kube_actors.operators import Mask, OperatorTest, search
 from kube_actors.operators.plan.timing import learn_timing
 from kube_actors.operators.record import OUTSIDE_API, Change, Key, Moment, Record, StepTaken
+from tests.operators.never_run import never_run
 from tests.operators.scripts import ORDER, QUICK, script
 
 
@@ -46,5 +47,5 @@ def test_a_late_object_is_awaited_although_an_earlier_one_has_its_resource(folde
 def test_a_step_lasts_until_its_last_write_outside_the_api(resource):
     late = Change(-1, Key("", resource, "", "a"), None, {"metadata": {}})
     record = Record(0, [Moment(1, 1, StepTaken("apply")), Moment(21, 1, late)])
-    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER])
+    test = OperatorTest(never_run(), steps=[ORDER])
     assert learn_timing(test, record, Mask().matters).steps_s == (0, 20)

@@ -10,7 +10,6 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from kube_actors.operators import (
-    Command,
     Diagnosis,
     InvalidTest,
     Mask,
@@ -24,6 +23,7 @@ from kube_actors.operators.judge.review import Gap, find_gap, hides_all_work
 from kube_actors.operators.record import COUNT, Record
 from kube_actors.operators.report.verdict import RunResult
 from kube_actors.testing.operator_search import OperatorSearch
+from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, data, status, writing
 from tests.operators.scripts import ORDER, QUICK, script
 from tests.operators.widgets import CRD, OPERATOR, widget
@@ -51,7 +51,7 @@ UPDATES = (data(size="1"), data(size="2"))
 def test_a_pass_needs_a_fault_and_something_to_check(
     hidden: list[str], options: Any, injected: int, gap: Gap | None
 ) -> None:
-    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER], **options)
+    test = OperatorTest(never_run(), steps=[ORDER], **options)
     mask = Mask().hide([(CONFIG, path) for path in hidden])
     assert find_gap(test, writing(*UPDATES), mask, wanted_faults=True, injected=injected) is gap
 
@@ -80,7 +80,7 @@ def test_a_search_that_proves_nothing_is_green_in_no_format(tmp_path: Path) -> N
 def test_the_advice_names_what_kept_the_faults_away(
     timed_out: bool, injected: int, advice: str
 ) -> None:
-    test = OperatorTest(Command("true", skip_idle=False), steps=[ORDER])
+    test = OperatorTest(never_run(), steps=[ORDER])
     record = writing(*UPDATES)
     gap = find_gap(test, record, Mask(), wanted_faults=True, injected=injected, timed_out=timed_out)
     assert Verdict(record, Mask(), runs=injected, gap=gap).headline.endswith(advice)

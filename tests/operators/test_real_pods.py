@@ -164,7 +164,7 @@ def test_a_rule_answers_before_a_real_pod_and_the_rest_reaches_the_pod() -> None
     assert record.images == {"site:1": next(iter(ImageStore().names().values()))}
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="commands need Linux")
+@pytest.mark.linux("operators as commands")
 @pytest.mark.parametrize(
     ("pace", "options", "message"),
     [
@@ -179,6 +179,7 @@ def test_what_real_pods_cannot_have_is_rejected(pace: int, options: Any, message
 
 
 @pytest.mark.skipif(os.name != "posix", reason="the image store needs POSIX")
+@pytest.mark.linux("operators as commands")
 def test_the_cache_forgets_runs_when_an_image_changes(project: Path) -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     store_image(project, tar(("version", b"1")))
@@ -301,7 +302,7 @@ def test_a_strict_search_fails_if_an_engine_cannot_be_asked(project: Path) -> No
     assert finding.text == "the image site:1 may be outdated: podman failed: broken"
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="commands need Linux")
+@pytest.mark.linux("operators as commands")
 def test_a_doubtful_image_is_one_warning_whose_test_says_how_to_run_it() -> None:
     test = OperatorTest(Command("true", skip_idle=False))
     test.runtime = "oci"

@@ -183,6 +183,7 @@ def test_show_lists_the_authority_first_and_when_each_ends(tmp_path: Path) -> No
     assert found[3].expires == datetime.fromtimestamp(NOW_S + 3600, UTC)
 
 
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_the_commands(tmp_path: Path) -> None:
     directory = str(tmp_path / "pki")
     done = kube_actors("init", directory)

@@ -78,6 +78,7 @@ def master(tmp_path):
     return make
 
 
+@pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_options_do_not_silently_replace_timings(master):
     with pytest.raises(InvalidConfig, match="leave those unset"):
         master("m1", "majority", timings=Timings(store_tick_s=1))

@@ -1,6 +1,5 @@
 """Real servers and clients on loopback addresses, and a count of the sockets a process holds."""
 
-import os
 import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
@@ -10,6 +9,7 @@ import pytest
 from anyio.abc import SocketStream
 
 from kube_actors.actor.tcp import listening as tcp_listening
+from tests.descriptors import descriptor_types
 
 
 def free_port(address: str) -> int:
@@ -21,11 +21,7 @@ def free_port(address: str) -> int:
 
 def open_sockets() -> int:
     """Count this process's sockets."""
-    found = 0
-    for name in os.listdir("/proc/self/fd"):
-        with suppress(OSError):
-            found += os.readlink(f"/proc/self/fd/{name}").startswith("socket:")
-    return found
+    return descriptor_types().count("s")
 
 
 @asynccontextmanager

@@ -18,7 +18,11 @@ from tests.controllers.plane import Plane, plane
 from tests.polling import NotYet, eventually
 from tests.proxy.sockets import free_port, greeter, open_sockets, talk, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.both_loops,
+    pytest.mark.linux("addresses in 127.0.0.0/8"),
+]
 
 Object = dict[str, Any]
 

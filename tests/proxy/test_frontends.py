@@ -18,7 +18,12 @@ from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 from tests.proxy.sockets import free_port, greeter, open_sockets, talk, udp_greeter, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.real_time,
+    pytest.mark.both_loops,
+    pytest.mark.linux("addresses in 127.0.0.0/8"),
+]
 
 Backends = tuple[tuple[str, int], ...]
 PATIENCE_S = 30

@@ -84,7 +84,7 @@ def test_errors_are_those_of_the_client(cluster: BlockingCluster) -> None:
     with pytest.raises(AlreadyRunning):
         cluster.start()
     with pytest.raises(NotRunning, match=r"start\(\) it"):
-        BlockingCluster().get("pods", "x")
+        BlockingCluster(runtime="simulated").get("pods", "x")
 
 
 @pytest.mark.system

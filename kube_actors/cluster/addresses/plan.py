@@ -6,6 +6,7 @@ and a killed process releases its block. Nobody connects to simulated pods, so a
 uses 10.0.0.0/8 and reserves nothing.
 """
 
+import errno
 import ipaddress
 import socket
 
@@ -112,6 +113,11 @@ def claim_block(start: int = 0) -> BlockClaim:
         try:
             return hold_block(FIRST_BLOCK + (start + offset) % span)
         except OSError as error:
+            if error.errno == errno.EADDRNOTAVAIL:
+                raise NoFreeBlock(
+                    "this machine has no addresses in 127.0.0.0/8 for pods and services: use "
+                    "Linux, with its loopback interface up, or one process with simulated pods"
+                ) from error
             last = error
     raise NoFreeBlock(
         f"no free loopback block 127.{FIRST_BLOCK}–{LAST_BLOCK}.0.0/16 ({last}): stop other "

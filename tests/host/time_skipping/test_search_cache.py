@@ -2,14 +2,13 @@
 
 import ctypes
 import os
-import sys
 from contextlib import closing
 
 import pytest
 
 from kube_actors.host.time_skipping.search_cache import SearchCache
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")
+pytestmark = pytest.mark.linux("/proc")
 
 
 @pytest.fixture

@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import shutil
-import sys
 from contextlib import ExitStack, closing
 from types import SimpleNamespace
 
@@ -230,7 +229,7 @@ def test_every_spelling_of_a_name_gets_the_latest_build(store, home, tag, names)
         assert fetched(store, name)[1] == name.encode()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="namespaces need Linux")
+@pytest.mark.linux("namespaces")
 @pytest.mark.parametrize(
     "error",
     [

@@ -77,6 +77,7 @@ def test_a_file_counts_once_and_neither_holes_nor_what_links_lead_to(tmp_path: P
 
 
 @pytest.mark.parametrize("resource", ["ephemeral-storage", "inodes", "pids"])
+@pytest.mark.linux("real pods")
 def test_the_machine_says_what_is_left(resource: str, tmp_path: Path) -> None:
     left, capacity = left_of(resource, tmp_path / "not/yet")
     assert 0 < left < capacity or (resource, capacity) == ("inodes", 0)
@@ -132,6 +133,7 @@ async def test_of_the_least_important_the_greediest_goes_and_is_enough(
 
 
 @pytest.mark.parametrize("periods", ["", "nodefs.available=1s", "pid.available=-1s", "pid=1s", "="])
+@pytest.mark.linux("real pods")
 def test_a_soft_threshold_needs_its_grace_period(periods: str) -> None:
     with pytest.raises(InvalidConfig, match="eviction_soft_grace_period"):
         Cluster(1, [NodeSpec(eviction_soft="pid.available<1", eviction_soft_grace_period=periods)])

@@ -20,7 +20,7 @@ print([number for number in (99, 100, 200) if os.path.lexists(f"/proc/self/fd/{{
 
 
 @pytest.mark.system
-@pytest.mark.skipif(sys.platform != "linux", reason="the launcher runs on Linux")
+@pytest.mark.linux("real pods")
 @pytest.mark.parametrize(
     "setup", ["del os.closerange", "kernel._SYS_CLOSE_RANGE = -1"], ids=["system call", "fallback"]
 )

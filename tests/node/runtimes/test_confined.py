@@ -8,7 +8,7 @@ import pytest
 from kube_actors.node.runtimes import Mount, RuntimeRefused
 from tests.node.runtimes.test_process import open_bench
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.linux("real pods")]
 
 
 async def test_a_termination_message_is_read_from_the_containers_own_files_only(

@@ -1,6 +1,5 @@
 """A process tree's waits for a processor, from the kernel's scheduler statistics."""
 
-import os
 import subprocess
 import sys
 
@@ -21,7 +20,7 @@ sys.stdin.read()
 
 
 @pytest.mark.system
-@pytest.mark.skipif(not os.path.exists("/proc/self/schedstat"), reason="it needs Linux")
+@pytest.mark.linux("/proc")
 def test_each_thread_of_a_tree_has_its_wait_and_no_other_thread_is_read():
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen([sys.executable, "-c", SHARING], start_new_session=True, **pipes) as tree:

@@ -83,6 +83,7 @@ async def test_requests_have_labels_cgroup_parent_oom_score_and_seccomp_profile(
     )
 
 
+@pytest.mark.linux("real pods")
 async def test_a_pods_cgroup_is_weighted_and_removed(tmp_path_factory: Any, tmp_path: Path) -> None:
     async with serving(tmp_path_factory) as engine, engine.cluster() as cluster:
         gated = pod("web", asking(cpu="250m"), schedulingGates=[{"name": "test"}])

@@ -6,7 +6,12 @@ import pytest
 
 from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.real_time,
+    pytest.mark.both_loops,
+    pytest.mark.linux("real pods"),
+]
 
 
 async def test_a_cancelled_start_leaves_no_process() -> None:

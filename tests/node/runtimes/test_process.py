@@ -32,7 +32,12 @@ from kube_actors.node.runtimes.process.descriptors import (
 from kube_actors.node.runtimes.process.group import group_members, marked_processes, start_ticks
 from kube_actors.node.runtimes.session import SessionConfig
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.real_time,
+    pytest.mark.both_loops,
+    pytest.mark.linux("real pods"),
+]
 UID = "uid-1"
 IP = "127.55.0.2"
 

@@ -28,6 +28,7 @@ async def said(session: Session) -> str:
         return b"".join([data async for _, data in session.output()]).decode()
 
 
+@pytest.mark.linux("real pods")
 async def test_a_reader_that_takes_its_time_holds_the_command_up(tmp_path: Path) -> None:
     def done() -> bool:
         return any(tmp_path.rglob("done"))
@@ -45,6 +46,7 @@ async def test_a_reader_that_takes_its_time_holds_the_command_up(tmp_path: Path)
         assert (size, session.exit_code) == (3_000_000, 0)
 
 
+@pytest.mark.linux("real pods")
 async def test_leaving_ends_the_command_and_nothing_else(tmp_path: Path) -> None:
     async with open_bench(tmp_path) as bench:
         main = await bench.start("sleep", "1000")
@@ -60,6 +62,7 @@ async def test_leaving_ends_the_command_and_nothing_else(tmp_path: Path) -> None
             await bench.runtime.remove_sandbox(UID)
 
 
+@pytest.mark.linux("real pods")
 async def test_a_program_that_reads_nothing_makes_the_writer_wait(tmp_path: Path) -> None:
     async with open_bench(tmp_path) as bench:
         main = await bench.start("sleep", "1000")
@@ -73,6 +76,7 @@ async def test_a_program_that_reads_nothing_makes_the_writer_wait(tmp_path: Path
             assert taken <= 1 << 20
 
 
+@pytest.mark.linux("real pods")
 async def test_who_attaches_and_does_not_read_is_cut_off(tmp_path: Path) -> None:
     async with open_bench(tmp_path) as bench:
         loud = f"read -r _; head -c {2 * BEHIND_BYTES_MAX} /dev/zero"

@@ -113,6 +113,7 @@ def test_a_discovered_program_reaches_nothing_of_the_users(command, user, home):
     assert (Path("new.log").exists(), Path(".hidden").exists()) == (command == "/run.sh", False)
 
 
+@pytest.mark.linux("operators as commands")
 def test_without_a_sandbox_the_user_is_told_before_the_start(monkeypatch, capsys):
     monkeypatch.setattr(process, "sandbox_obstacle", lambda: "denied")
     Command("true", sandbox=True, skip_idle=False)

@@ -3,14 +3,15 @@
 import pytest
 from attrs import evolve
 
-from kube_actors.operators import Command, Mask, OperatorTest, Verdict
+from kube_actors.operators import Mask, OperatorTest, Verdict
+from tests.operators.never_run import never_run
 from tests.operators.records import data, status, writing
 
 
 def verdict_with(pattern: str) -> Verdict:
     ready = [{"type": "Ready", "status": "True"}]
     record = writing(data(early="1"), data(size="1"), status(conditions=ready, zones=["a"]))
-    test = OperatorTest(Command("true", skip_idle=False), steps="wait 1s", ignore=pattern)
+    test = OperatorTest(never_run(), steps="wait 1s", ignore=pattern)
     return Verdict(evolve(record, files={"/data/cache/a": "#1"}), Mask(test.ignore), test=test)
 
 

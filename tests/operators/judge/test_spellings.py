@@ -10,9 +10,10 @@ from urllib.parse import quote, quote_plus
 import pytest
 import yaml
 
-from kube_actors.operators import Command, Key, OperatorTest, Record
+from kube_actors.operators import Key, OperatorTest, Record
 from kube_actors.operators.record import split_log, with_spellings
 from kube_actors.operators.run.observer import Observer
+from tests.operators.never_run import never_run
 
 VALUE = "xyzzy/Pa55+w0 rd&<\"q'\\\\é\x7f\n😀~~~???end"
 ENCODINGS: dict[str, Callable[[str], str]] = {
@@ -89,7 +90,7 @@ def test_a_wrapped_value_is_found_and_redacted_and_another_key_is_not(
 async def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
     value: str, log: str, is_found: bool
 ) -> None:
-    observer = Observer(OperatorTest(Command("true", skip_idle=False), steps="wait 1s"), Record(0))
+    observer = Observer(OperatorTest(never_run(), steps="wait 1s"), Record(0))
     secret = {"metadata": {}, "data": {"password": b64encode(value.encode()).decode()}}
     observer._redact(Key("", "secrets", "n", "login"), secret)
     assert any(spelling in log for spelling in with_spellings(observer.secrets, log)) == is_found

@@ -8,11 +8,12 @@ import pytest
 from attrs import evolve
 
 from kube_actors.client.remote import connect
-from kube_actors.operators import Command, Key, OperatorTest, Program, Verdict, search_scenarios
+from kube_actors.operators import Key, OperatorTest, Program, Verdict, search_scenarios
 from kube_actors.operators.judge import Drift, Names
 from kube_actors.operators.scenarios import Scenario
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.novelty import ScenarioQueue
+from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, data, status, writing
 from tests.operators.scenarios.test_ordering import change_scenario
 from tests.operators.widgets import CRD, widget
@@ -77,7 +78,7 @@ def scenarios_of(*writes: tuple[Key, Any], supplied: Any = (), **options: Any) -
     record = evolve(writing(*writes), supplied=set(supplied))
     for obj in record.end.values():
         obj.update(apiVersion="v1", kind="Any")
-    test = OperatorTest(Command("true", skip_idle=False), steps="wait 1s", **options)
+    test = OperatorTest(never_run(), steps="wait 1s", **options)
     return drift_scenarios(test, record, Names())
 
 

@@ -16,7 +16,7 @@ from kube_actors.simulation.processes import GuestProcess, Hooks, Invocation
 from tests.simulation.files import behaviours
 from tests.simulation.harness import running_timers
 
-pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
+pytestmark = [pytest.mark.anyio, pytest.mark.linux("its behaviour as the reference")]
 
 SEEDS = 40
 PRELUDE = """

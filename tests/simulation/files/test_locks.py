@@ -1,7 +1,5 @@
 """File locks between guests, which wait for each other on virtual time."""
 
-import sys
-
 import anyio
 import pytest
 
@@ -10,7 +8,7 @@ from kube_actors.simulation.network import Network
 from tests.simulation.files.test_guest_files import PRELUDE, run
 from tests.simulation.harness import Guest, running_timers
 
-pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
+pytestmark = [pytest.mark.anyio, pytest.mark.linux("its behaviour as the reference")]
 
 HOLDER = """
 import fcntl, os, struct, sys, time

@@ -13,7 +13,7 @@ from kube_actors.simulation.processes.shim import location
 from tests.polling import until
 from tests.simulation.harness import Guest, running_timers
 
-pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="seccomp")]
+pytestmark = [pytest.mark.anyio, pytest.mark.linux("seccomp")]
 IMPORTS = "import asyncio, os, signal, socket, sqlite3, sys, threading, time\n"
 
 

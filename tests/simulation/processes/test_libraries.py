@@ -1,7 +1,6 @@
 """Well-known libraries run unmodified as pods, survive a fault, and replay exactly."""
 
 import re
-import sys
 from pathlib import Path
 
 import anyio
@@ -12,7 +11,7 @@ from tests.cluster.few_controllers import QUIET_MASTER, SERVICES, VOLUMES, only
 
 pytestmark = [
     pytest.mark.system,
-    pytest.mark.skipif(sys.platform != "linux", reason="needs fork and namespaces"),
+    pytest.mark.linux("namespaces"),
 ]
 PROGRAMS = Path(__file__).with_name("programs")
 WORKLOAD = """

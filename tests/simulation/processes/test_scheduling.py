@@ -14,7 +14,7 @@ from tests.simulation.harness import Guest, running_timers
 from tests.simulation.processes.programs import threads_and_clocks
 from tests.simulation.processes.programs.threads_and_clocks import observe
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Linux is the reference")
+pytestmark = pytest.mark.linux("its behaviour as the reference")
 
 IMPORT = """
 import _thread, datetime, queue, sys, threading, time

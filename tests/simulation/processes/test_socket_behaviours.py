@@ -20,7 +20,7 @@ from kube_actors.simulation.virtual_time import backend_options
 from tests.simulation.harness import Guest, running_timers
 from tests.simulation.processes import socket_behaviours
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Linux is the reference")
+pytestmark = pytest.mark.linux("its behaviour as the reference")
 PROGRAM = Path(socket_behaviours.__file__)
 TEXT = PROGRAM.read_text()
 

@@ -14,6 +14,7 @@ from kube_actors.actor import ActorCrashed, ActorError
 from kube_actors.raft import HardState
 from kube_actors.store import CorruptLog, DiskFailed, FileDisk, OutcomeUnknown, Range, Watch
 from kube_actors.store.disk import Disk
+from tests.host.failing_sync import replace_sync
 from tests.store.groups import open_group, put, write_until_it_works
 
 pytestmark = pytest.mark.both_loops
@@ -62,7 +63,7 @@ async def test_member_recovers_once_its_full_disk_has_space(
     async with open_group(disks=disks_in(tmp_path, 1 << 14)) as group:
         await group.client.txn(put(b"a"))
         with monkeypatch.context() as patch:
-            patch.setattr(os, "posix_fallocate", raise_enospc)
+            patch.setattr(os, "posix_fallocate", raise_enospc, raising=False)
             written = 0
             for number in range(40):
                 try:
@@ -87,7 +88,7 @@ async def test_disk_cannot_be_reopened_after_fsync_fails_with_enospc(
     disk = FileDisk(tmp_path)
     await disk.open()
     with monkeypatch.context() as patch:
-        patch.setattr(os, "fdatasync", raise_enospc)
+        replace_sync(patch, raise_enospc)
         with pytest.raises(DiskFailed):
             await disk.save(HardState(1, 1, 0), ())
     await disk.close()
@@ -107,7 +108,7 @@ async def test_member_exits_without_acknowledging_when_fsync_fails(
     async with open_group(1, disks=[FileDisk(tmp_path, loop_s=loop_s)]) as group:
         await group.client.txn(put(b"a"))
         with monkeypatch.context() as patch:
-            patch.setattr(os, "fdatasync", raise_eio)
+            replace_sync(patch, raise_eio)
             with pytest.raises((OutcomeUnknown, ActorCrashed)):
                 await group.client.txn(put(b"b"))
         with pytest.raises(ActorError):

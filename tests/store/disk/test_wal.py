@@ -28,6 +28,7 @@ from kube_actors.store.disk.snapshot_files import (
 from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import Batch, Command, encode_batch
 from kube_actors.store.state import State
+from tests.host.failing_sync import replace_sync
 from tests.property_examples import examples
 
 SEGMENT = 8192
@@ -322,7 +323,7 @@ def test_a_failed_sync_is_never_tried_again(
         calls += 1
         raise OSError(5, "Input/output error")
 
-    monkeypatch.setattr(os, "fdatasync", fail)
+    replace_sync(monkeypatch, fail)
     with pytest.raises(DiskFailed, match="Input/output"):
         log.append(None, [entry(1)])
     monkeypatch.undo()

@@ -1,10 +1,8 @@
 """Manifests and observers of pods that run the image "app"."""
 
-import sys
-
 import pytest
 
-needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="Linux is the reference")
+needs_linux = pytest.mark.linux("its behaviour as the reference")
 
 
 def python(code):
