@@ -112,9 +112,9 @@ def _check_path(path, *_) -> None:
 
 def _check_new_file(path, _mode, flags) -> None:
     _check_path(path)
-    if flags & os.O_CREAT and not isinstance(path, int):
-        if re.search("[\udc80-\udcff]", os.fsdecode(path)):  # APFS takes only UTF-8.
-            _fail(errno.EILSEQ, path)
+    is_created = flags & os.O_CREAT and not isinstance(path, int)
+    if is_created and re.search("[\udc80-\udcff]", os.fsdecode(path)):  # APFS takes only UTF-8.
+        _fail(errno.EILSEQ, path)
 
 
 def _check_program(program, *_) -> None:
