@@ -1,9 +1,12 @@
 """The seeded and the exhaustive search agree on plain mistakes, and say what they leave out."""
 
+import json
 import sys
 
 import pytest
+from click.testing import CliRunner
 
+from kube_actors.cli import main
 from kube_actors.faults import Entry, Operations, Partition, ResidualCut, RunSetup, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.lab import (
@@ -159,6 +162,15 @@ class MixesKeys(Server):
 def test_a_size_that_a_probe_rules_out_is_named_with_what_it_saw(node, words):
     sentences = seeded(node, seeds=1).unchecked
     assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
+
+
+def test_every_form_of_the_result_says_what_a_probe_saw(tmp_path):
+    words = ["lab", "run", f"{__file__}:MixesKeys", "--runs=1", "--json", f"--report={tmp_path}"]
+    result = CliRunner().invoke(main, words)
+    (warning,) = json.loads(result.stdout)["warnings"]
+    files = [(tmp_path / name).read_text("utf-8") for name in ("report.html", "junit.xml")]
+    for text in (warning, result.stderr, *files):
+        assert "a run with 3 saw a violation of linearizability" in text
 
 
 class Silent(Node):

@@ -1,6 +1,7 @@
 """``kube-actors lab run``: simulate a protocol with many seeds, and save any violation's trace."""
 
 import shlex
+from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -80,14 +81,16 @@ def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
             _print_finding(summary.finding)
             command = _save_finding(summary.finding, protocol, given, campaign.report)
             findings.append(summary.finding.to_finding(protocol, command))
+        warnings = list(_warnings(summary, given["clients"]))
         if campaign.report is not None:
-            _save_report(protocol, summary, findings, problem, campaign)
+            _save_report(protocol, summary, findings, problem, warnings, campaign)
     campaign.finish(
         summary.evidence,
         findings,
         passed=not problem,
         runs=summary.seeds,
         variants=summary.variants,
+        warnings=warnings,
     )
     raise SystemExit(1 if problem else 0)
 
@@ -158,14 +161,19 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
     echo(f"{summary.seeds} {noun}, {summary.completed:,} completed requests, no violation")
     if summary.variants:
         echo(f"with {summary.variants:,} variants, they reached {summary.states:,} abstract states")
+    for warning in _warnings(summary, clients):
+        echo(f"warning: {warning}")
+    return None
+
+
+def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
+    """Yield the reasons to doubt a pass, which every form of the result must have."""
     if clients == 0 and summary.evidence.checked <= {"exception"}:
-        echo("warning: without clients, invariants or a log, only exceptions were checked")
-    for reason in summary.unchecked:
-        echo(f"warning: {reason}")
+        yield "without clients, invariants or a log, only exceptions were checked"
+    yield from summary.unchecked
     if stalled := summary.stalled:
         listed = ", ".join(map(str, stalled[:10])) + ", …" * (len(stalled) > 10)
-        echo(f"warning: no request completed after the faults had ended in these seeds: {listed}")
-    return None
+        yield f"no request completed after the faults had ended in these seeds: {listed}"
 
 
 def _print_finding(finding: "Counterexample") -> None:
@@ -250,6 +258,7 @@ def _save_report(
     summary: "Summary",
     findings: "list[Finding]",
     problem: str | None,
+    warnings: list[str],
     campaign: CampaignOptions,
 ) -> None:
     from kube_actors.campaign.report import Report, Section, Text, junit
@@ -264,7 +273,10 @@ def _save_report(
         Section(f"Seed {f.seed}", [f, Text("Interactive timeline", href=f"seed-{f.seed}.html")])
         for f in findings
     ]
+    if warnings:
+        blocks.append(Section("Warnings", warnings, tone="warning"))
     facts = {"seeds run": f"{summary.seeds:,}", "completed requests": f"{summary.completed:,}"}
     title, verdict = f"lab run {protocol}", problem or "no violation"
     report = Report(title, verdict, not problem, blocks, summary.evidence, facts=facts)
-    report.write(campaign.report, [junit.Case(f"seeds {name}", failure=problem)])
+    details = [f"warning: {warning}" for warning in warnings]
+    report.write(campaign.report, [junit.Case(f"seeds {name}", failure=problem, details=details)])
