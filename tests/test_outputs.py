@@ -342,3 +342,25 @@ def test_rotation_of_the_audit_log_moves_no_link(tmp_path, capfd):
         log.close()
         assert (tmp_path / name).is_symlink()
     assert ((tmp_path / "file").read_text(), capfd.readouterr().out) == ("b\n", "a\nb\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        (LAB_RUN.replace("--fault none", "--seed 11 --jobs 1"), "seed-11.schedule.json"),
+        (
+            MAELSTROM.replace("--faults none", "").replace("--report={directory}", "{more}"),
+            "schedule.json",
+        ),
+    ],
+    ids=["lab run", "lab maelstrom"],
+)
+def test_a_report_never_replaces_the_schedule_that_was_given(line, name, write):
+    line, names = line if "{more}" in line else line + " {more}", [name]
+    for _ in range(2):  # The second time, the user edits the file that the first time wrote.
+        Path(names[-1]).write_text(edited := '{"format": 1, "faults": [  ]}')
+        before = contents().keys()
+        printed = write(Output(line.format(more=f"--report=. --schedule={names[-1]}")))
+        assert [Path(each).read_text() for each in names] == [edited] * len(names)
+        names.append(names[-1].replace(".json", ".kube-actors.json"))
+        assert Path(names[-1]) in contents().keys() - before, printed

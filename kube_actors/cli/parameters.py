@@ -19,7 +19,8 @@ SEED.name = "seed"
 class InputPath(click.Path):
     """A click parameter type for an existing input file; ``-`` means standard input.
 
-    Read the value with ``kube_actors.serialization``, which handles both.
+    Read the value with ``kube_actors.serialization``, which handles both. The command's reports do
+    not replace the file.
     """
 
     def __init__(self, *, dir_okay: bool = False) -> None:
@@ -27,11 +28,14 @@ class InputPath(click.Path):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Check that the argument names an existing file; return ``STDIN`` for ``-``."""
-        if value == "-":
-            from kube_actors.serialization import STDIN
+        from kube_actors.serialization import STDIN, kept_input
 
+        if value == "-":
             return STDIN
-        return super().convert(value, param, ctx)
+        path: Any = super().convert(value, param, ctx)
+        if ctx is not None:
+            ctx.with_resource(kept_input(path))
+        return path
 
 
 class UserPath(click.Path):

@@ -37,6 +37,7 @@ T = TypeVar("T")
 _HEAD_BYTES = 64 << 10
 _LINKS_MAX = 40
 _serials = itertools.count()
+_inputs: list[str] = []
 
 
 class OutputError(OSError):
@@ -89,15 +90,31 @@ def write_output(
 def write_attachment(path: Path, content: str | bytes, replaces: FileKind) -> Path:
     """Write a file whose name we choose during a run, when it is too late to refuse.
 
-    If another program's file has the name, ``NAME.kube-actors.SUFFIX`` is used from then on.
-    Returns the path that was written. Raises OutputError.
+    If another program's file or a ``kept_input`` has the name, ``NAME.kube-actors.SUFFIX`` is used
+    from then on. Returns the path that was written. Raises OutputError.
     """
-    other = expand_home(path).with_suffix(f".kube-actors{path.suffix}")
-    if not (os.path.exists(other) and os.path.exists(expand_home(path))):
+    path, data = expand_home(path), content.encode() if isinstance(content, str) else content
+    other = path.with_suffix(f".kube-actors{path.suffix}")
+    if not ((os.path.exists(other) and os.path.exists(path)) or _is_other_input(path, data)):
         with suppress(FileExistsError):
-            return write_output(path, content, replaces)
-    logger.warning("%s is another program's file: writing %s instead", path, other)
-    return write_output(other, content, ANY_FILE)
+            return write_output(path, data, replaces)
+    logger.warning("%s is an input or another program's file: writing %s instead", path, other)
+    return write_attachment(other, data, ANY_FILE)
+
+
+@contextmanager
+def kept_input(path: Path) -> Iterator[None]:
+    """Keep ``write_attachment`` from changing a file that a command reads, and a user may edit."""
+    _inputs.append(real := os.path.realpath(path))
+    try:
+        yield
+    finally:
+        _inputs.remove(real)
+
+
+def _is_other_input(path: Path, content: bytes) -> bool:
+    with _as_output_error(path):
+        return os.path.realpath(path) in _inputs and path.is_file() and path.read_bytes() != content
 
 
 def write_temporary(prefix: str, suffix: str, text: str) -> Path:
