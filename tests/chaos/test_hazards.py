@@ -126,3 +126,18 @@ def test_the_load_balancer_drops_a_dead_node_after_its_health_checks():
 )
 def test_the_kind_of_volume_follows_from_the_provisioner(provisioner, parameters, kind):
     assert volume_kind({"provisioner": provisioner, "parameters": parameters}) == kind
+
+
+def test_a_target_port_that_no_scripted_container_declares_or_probes_gets_a_row():
+    other = [{"port": 80, "targetPort": 8000}]
+    probe = {"livenessProbe": {"tcpSocket": {"port": 8000}}}
+    manifests = [
+        *exposed(app("wrong"), ports=other),
+        *exposed(app("probed", container=probe), ports=other),
+        *exposed(app("silent", container={"ports": []}), ports=other),
+        *app("right"),
+    ]
+    hazards = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0).hazards
+    assert [(subject, cause) for subject, cause, _ in hazards] == [
+        ("service/default/wrong", "its targetPort is 8000, but the scripted pods declare only 80")
+    ]

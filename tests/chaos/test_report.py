@@ -90,6 +90,8 @@ def history(count, kept, earlier=0, during=()):
         (history(130, range(25)), False),
         (history(130, [*range(50), *range(80, 130)]), False),
         (history(130, range(120, 130), during=[(40, range(40))]), False),
+        (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=90), False),
+        (evolve(history(130, range(100, 130), earlier=100), largest_earlier_read=30), True),
     ],
 )
 def test_a_loss_that_looks_like_a_full_page_says_so_and_still_fails(found, is_page):

@@ -82,7 +82,9 @@ def _ends(hit: Hit, ended: Exit) -> bool:
     is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
     has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S
     is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S
-    return is_aimed and is_meant and has_existed and is_recent
+    # A node that came back may find much later that a container is gone, and then dates it anew.
+    was_lost = ended.node in hit.targets and ended.reason == "ContainerStatusUnknown"
+    return is_aimed and is_meant and has_existed and (is_recent or was_lost)
 
 
 def failed_jobs(record: Record, crashes: Sequence[Exit]) -> list[str]:

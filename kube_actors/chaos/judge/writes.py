@@ -174,6 +174,7 @@ def _page_size(history: WriteHistory, last: Sequence[Read]) -> int:
     order = [write.value in values for write in history.writes if write.acknowledged]
     reads = (*history.during, *last)
     sizes = [len(read.counts) for read in reads if read.counts is not None and read.asked is None]
+    sizes.append(history.largest_earlier_read)
     changes = sum(one != other for one, other in pairwise(order))
     if not (values and changes == 1 and last[0].asked is None and max(sizes) == len(values)):
         return 0

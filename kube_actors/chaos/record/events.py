@@ -142,6 +142,7 @@ class WriteHistory:
         acknowledged_s: When each value was acknowledged.
         earlier: How many of the ``writes`` are those of earlier runs on the same application.
         subject: The Service or workload that got the writes.
+        largest_earlier_read: The most values that a read of those earlier runs returned.
     """
 
     writes: tuple[Write, ...]
@@ -151,6 +152,7 @@ class WriteHistory:
     acknowledged_s: Mapping[str, float] = Factory(dict)
     earlier: int = 0
     subject: str = ""
+    largest_earlier_read: int = 0
 
 
 # -- what ends a run early

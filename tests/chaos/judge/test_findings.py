@@ -84,6 +84,7 @@ def test_lost_writes_lead_and_hide_no_other_finding():
     assert text.endswith("failed (lost-writes, max-outage)")
 
 
+LOST = "ContainerStatusUnknown"
 EXIT, KILL = injected(faults.ContainerExit(POD), 5), injected(faults.Kill(NODE), 5, 60)
 
 
@@ -102,6 +103,8 @@ EXIT, KILL = injected(faults.ContainerExit(POD), 5), injected(faults.Kill(NODE),
         ([KILL], [ended(61), ended(62), ended(80)], [62, 80]),
         ([KILL], [ended(62, created_s=61)], [62]),
         ([KILL], [ended(90)], [90]),
+        ([KILL], [ended(90, reason=LOST), ended(95, reason=LOST), ended(99)], [95, 99]),
+        ([EXIT], [ended(90, reason=LOST)], [90]),
     ],
 )
 def test_a_fault_explains_one_exit_of_each_container_that_it_ends(injections, exits, crashes_s):

@@ -25,6 +25,7 @@ from kube_actors.node.probes import liveness_sees_start, probe_of
 from kube_actors.node.runtimes import ProbeKind, Script
 from kube_actors.node.runtimes.simulated import annotated
 
+_PROBES_WITH_PORT = {"httpGet", "tcpSocket", "grpc"}
 _Scripted = Callable[[Object, str], bool]
 
 
@@ -39,7 +40,9 @@ def find_hazards(
         found += _short_grace(workload)
     for service in objects.get("services", ()):
         if names := app.services.get(name_of(service)):
-            found += _routing(service, [app.workloads[name] for name in names], len(app.zones))
+            workloads = [app.workloads[name] for name in names]
+            found += _routing(service, workloads, len(app.zones))
+            found += _undeclared_ports(service, workloads, is_scripted)
     return list(dict.fromkeys(found))
 
 
@@ -147,6 +150,25 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
             if spec.get(field) == "Local":
                 cause = f"with {field}: Local, the nodes without one of its pods drop requests"
                 yield Hazard(name, cause, f"{field}: Cluster, or a DaemonSet")
+
+
+def _undeclared_ports(
+    service: Object, workloads: Sequence[Workload], is_scripted: _Scripted
+) -> Iterator[Hazard]:
+    """Find a Service that aims only at other ports than its scripted pods declare or probe."""
+    targets = {port.get("targetPort", port["port"]) for port in service["spec"].get("ports", ())}
+    for workload in workloads:
+        pod = workload.pods[0]
+        containers = list(containers_of(pod["spec"]))
+        declared = {port["containerPort"] for c in containers for port in c.get("ports", ())}
+        probes = (c.get(f"{kind.value}Probe", {}) for c in containers for kind in ProbeKind)
+        probed = {p[way]["port"] for p in probes for way in p.keys() & _PROBES_WITH_PORT}
+        is_numeric = bool(targets) and all(isinstance(target, int) for target in targets)
+        is_apart = declared and is_numeric and targets.isdisjoint(declared | probed)
+        if is_apart and any(is_scripted(pod, c["image"]) for c in containers):
+            wanted, known = (", ".join(map(str, sorted(each))) for each in (targets, declared))
+            cause = f"its targetPort is {wanted}, but the scripted pods declare only {known}"
+            yield Hazard(name_of(service), cause, "correct targetPort, or declare that port")
 
 
 def _stop_s(workload: Workload) -> float:

@@ -72,7 +72,7 @@ class Writer:
         self.unread: dict[str, Rejection] = {}
         self._prefix, self._count = f"w{tag}n", 0
         self._writes: dict[str, Write] = {}
-        self._earlier = 0
+        self._earlier = self._largest_earlier_read = 0
         self._acknowledged_s: dict[str, float] = {}
         self._pending: list[anyio.Event] = []
         self._before: tuple[Read, ...] = ()
@@ -212,7 +212,9 @@ class Writer:
         while True:
             is_last = anyio.current_time() >= deadline_s
             rounds.append(await self._read_replicas(asked))
-            history = WriteHistory(writes, self._before, tuple(rounds), *rest)
+            history = WriteHistory(
+                writes, self._before, tuple(rounds), *rest, self._largest_earlier_read
+            )
             if not (left_s := reads_left_s(check, history)) or is_last:
                 return history
             # With a read of one value, each round costs one request for each write.
@@ -225,6 +227,8 @@ class Writer:
         if not self._client.reads_all:
             kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
         self._writes = dict(kept)
+        sizes = (len(read.counts or ()) for read in self._during if read.asked is None)
+        self._largest_earlier_read = max((self._largest_earlier_read, *sizes))
         self._earlier, self._during, self._shared = len(self._writes), [], {}
 
     async def resume(self, wrong: Collection[Write]) -> bool:
