@@ -165,7 +165,7 @@ def _is_stopped(server: str) -> bool:
         try:
             if os.name != "nt":  # There the option permits sharing a port with its listener.
                 probe.setsockopt(_socket.SOL_SOCKET, _socket.SO_REUSEADDR, 1)
-            probe.bind((str(address), url.port or 443))
+            probe.bind((str(address), 443 if url.port is None else url.port))
         finally:
             probe.close()
     except (OSError, ValueError):
