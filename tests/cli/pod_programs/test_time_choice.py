@@ -50,6 +50,7 @@ def plans(monkeypatch) -> list[chaos.Plan]:
             yield chaos.Result(0, violation=Violation("start", "it failed"))
 
     monkeypatch.setattr(chaos, "run_seeds", run)
+    monkeypatch.setattr(chaos, "confirm", lambda *_: ())  # It would start the real pods.
     return seen
 
 
