@@ -46,7 +46,7 @@ async def _version(server: Server, request: Request) -> ApiServerResponse:
             "major": major,
             "minor": minor,
             "gitVersion": text,
-            "gitCommit": "",
+            "gitCommit": "0" * 40,  # Git's null ID: clients expect hexadecimal digits.
             "gitTreeState": "clean",
             "buildDate": "1970-01-01T00:00:00Z",
             "goVersion": "",

@@ -1,5 +1,7 @@
 """The HTTP door as an ASGI app: mounting, bodies, warnings, watches, logs from a kubelet."""
 
+import re
+
 import anyio
 import orjson
 import pytest
@@ -158,3 +160,10 @@ async def test_json_ends_with_its_line_or_is_indented(
             done = await Exchange("GET", f"{path}?{query}", headers=headers).run(app)
             assert done.body.endswith(b"\n}" if indented else b"}\n")
             assert dict(done.headers)[b"content-length"] == b"%d" % len(done.body)
+
+
+@pytest.mark.anyio
+async def test_the_version_has_a_commit_in_the_form_that_the_conformance_suite_expects() -> None:
+    async with world() as w:
+        done = await Exchange("GET", "/version").run(create_app(w.server))
+    assert re.fullmatch("[0-9a-f]{40}", orjson.loads(done.body)["gitCommit"])
