@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 import anyio
 import attrs
@@ -9,7 +10,7 @@ import attrs
 from kube_actors.actor import ActorError, ReadMetrics
 from kube_actors.api import errors
 from kube_actors.api import paths as discovery_paths
-from kube_actors.apiserver.non_resource import discovery, health, issuer
+from kube_actors.apiserver.non_resource import discovery, entity_tags, health, issuer
 from kube_actors.apiserver.output import encode, plain_type
 from kube_actors.apiserver.request import JSON, ApiServerResponse, Request, User, object_response
 from kube_actors.apiserver.server import Server
@@ -32,10 +33,12 @@ async def answer(server: Server, request: Request, target: Target, user: User) -
     if request.method not in ("GET", "HEAD"):
         raise errors.method_not_allowed()
     found = await page(server, request)
-    if found.content_type != JSON:
-        return found
-    body, written = encode(plain_type(request.accept), found.body)
-    return attrs.evolve(found, body=body, content_type=written)
+    if found.content_type == JSON:
+        body, written = encode(plain_type(request.accept), found.body)
+        found = attrs.evolve(found, body=body, content_type=written)
+    if path.startswith("/openapi/"):
+        return await server.side_thread.run(partial(entity_tags.conditional, request, found))
+    return found
 
 
 async def _version(server: Server, request: Request) -> ApiServerResponse:

@@ -167,3 +167,31 @@ async def test_the_version_has_a_commit_in_the_form_that_the_conformance_suite_e
     async with world() as w:
         done = await Exchange("GET", "/version").run(create_app(w.server))
     assert re.fullmatch("[0-9a-f]{40}", orjson.loads(done.body)["gitCommit"])
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("path", ["/openapi/v2", "/openapi/v3", "/openapi/v3/apis/apps/v1"])
+async def test_an_openapi_document_that_the_client_has_is_not_sent_again(path: str) -> None:
+    async with world() as w:
+        app = create_app(w.server)
+        first = await Exchange("GET", path).run(app)
+        tag = dict(first.headers)[b"etag"]
+        assert re.fullmatch(rb'"\w+"', tag)
+        assert (b"vary", b"Accept") in first.headers
+        for known in (tag, b'"other", W/' + tag, b"*"):
+            again = await Exchange("GET", path, headers=[(b"if-none-match", known)]).run(app)
+            assert (again.status, again.body, dict(again.headers)[b"etag"]) == (304, b"", tag)
+        stale = await Exchange("GET", path, headers=[(b"if-none-match", b'"other"')]).run(app)
+        assert (stale.status, stale.body) == (200, first.body)
+
+
+@pytest.mark.anyio
+async def test_the_openapi_document_in_another_encoding_has_another_entity_tag() -> None:
+    async with world() as w:
+        app = create_app(w.server)
+        tag = dict((await Exchange("GET", "/openapi/v2").run(app)).headers)[b"etag"]
+        binary = b"application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
+        headers = [(b"accept", binary), (b"if-none-match", tag)]
+        other = await Exchange("GET", "/openapi/v2", headers=headers).run(app)
+    assert other.status == 200
+    assert dict(other.headers)[b"etag"] != tag
