@@ -9,7 +9,7 @@ terminated within its grace period and then cleaned up.
 from collections.abc import Container, Iterator
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, container_statuses
+from kube_actors.api import Object, container_statuses, containers_of
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
     BackoffPolicies,
@@ -148,9 +148,18 @@ def decide(pod: Object, observed: Observed, patience: BackoffPolicies, now: floa
 
 
 def hides_exit(pod: Object, observed: Observed, plan: Plan) -> bool:
-    """Check whether the plan restarts a container whose exit the pod's status does not show yet."""
+    """Check whether the plan restarts a container whose exit the pod's status does not show yet.
+
+    A container that was stopped because its definition changed does not count: the kubelet kills
+    and replaces it in one sync (``SyncPod``), with no status in between.
+    """
     for action in plan.actions:
         if isinstance(action, Start) and (run := observed.newest(action.name)) is not None:
+            if run.id in observed.stopping and any(
+                each["name"] == run.name and is_outdated(each, run)
+                for each in containers_of(pod["spec"])
+            ):
+                continue
             reported = container_statuses(pod).get(action.name) or {}
             exits = ((reported.get(key) or {}).get("terminated") for key in ("state", "lastState"))
             if not any(ended and ended.get("containerID", "") == run.id for ended in exits):

@@ -51,3 +51,20 @@ async def test_a_partitioned_node_still_restarts_containers() -> None:
         [status] = (await cluster.client.get("pods", "p"))["status"]["containerStatuses"]
     assert status["restartCount"] == 1
     assert status["state"]["running"]["startedAt"] < partitioned_at
+
+
+async def test_a_pod_stays_ready_while_a_container_is_replaced_for_a_new_image() -> None:
+    seen = []
+
+    def record(found: Object) -> bool:
+        seen.append((condition(found, "Ready")["status"], sum(restarts(found).values())))
+        return True
+
+    async with cluster_of() as cluster:
+        await run(cluster, pod("p"))
+        async with cluster.always("pod/p", record):
+            changed = await cluster.client.get("pods", "p")
+            changed["spec"]["containers"][0]["image"] = "other"
+            await cluster.client.update(changed)
+            await anyio.sleep(60)
+    assert set(seen) == {("True", 0), ("True", 1)}
