@@ -17,6 +17,8 @@ WATCH_EVENT = f"{_META}WatchEvent"
 _ALWAYS = (DELETE_OPTIONS, STATUS, PATCH, LIST_META, OBJECT_META)
 _CONFIG_MAP = "io.k8s.api.core.v1.ConfigMap"
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
+_ABOUT_METADATA = {OBJECT_META: "Standard object's metadata.", LIST_META: "Standard list metadata."}
+"""The official client, the source of the other descriptions, has none for a ``$ref`` field."""
 
 
 def reference(name: str) -> Schema:
@@ -115,7 +117,7 @@ def _identity(kind: Kind, name: str) -> list[Schema]:
 def _custom(kind: Kind, definition: Mapping[str, Any]) -> Schema:
     made = _unfolded(definition)
     made["type"] = "object"
-    made["properties"] = {**made.get("properties", {}), **_every_object(reference(OBJECT_META))}
+    made["properties"] = {**made.get("properties", {}), **_every_object(OBJECT_META)}
     made["x-kubernetes-group-version-kind"] = _identity(kind, kind.kind)
     if kind.custom is not None and kind.custom.selectable:
         fields = kind.custom.selectable
@@ -134,15 +136,19 @@ def _unfolded(schema: Mapping[str, Any]) -> Schema:
     if made.get("x-kubernetes-int-or-string") and not made.keys() & {"anyOf", "allOf"}:
         made["anyOf"] = [{"type": "integer"}, {"type": "string"}]
     if made.get("x-kubernetes-embedded-resource"):
-        made["properties"] = {**made.get("properties", {}), **_every_object(reference(OBJECT_META))}
+        made["properties"] = {**made.get("properties", {}), **_every_object(OBJECT_META)}
         made["required"] = list(dict.fromkeys((*made.get("required", ()), "kind", "apiVersion")))
     return made
 
 
-def _every_object(metadata: Schema) -> Schema:
+def _every_object(metadata: str) -> Schema:
     """Return the schemas of ``apiVersion``, ``kind`` and ``metadata``, with descriptions."""
-    prose = descriptions(_CONFIG_MAP)
-    fields = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": metadata}
+    prose = {**descriptions(_CONFIG_MAP), "metadata": _ABOUT_METADATA[metadata]}
+    fields = {
+        "apiVersion": {"type": "string"},
+        "kind": {"type": "string"},
+        "metadata": reference(metadata),
+    }
     return {name: _described(schema, prose.get(name)) for name, schema in fields.items()}
 
 
@@ -151,7 +157,7 @@ def _list_of(kind: Kind, name: str) -> Schema:
         "type": "object",
         "required": ["items"],
         "properties": {
-            **_every_object(reference(LIST_META)),
+            **_every_object(LIST_META),
             "items": {"type": "array", "items": reference(name)},
         },
         "x-kubernetes-group-version-kind": _identity(kind, kind.list_kind),

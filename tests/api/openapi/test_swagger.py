@@ -121,3 +121,12 @@ def test_a_custom_kind_that_keeps_any_field_is_just_an_object() -> None:
     widget = found["definitions"]["com.example.v1.Widget"]
     assert widget.pop("x-kubernetes-group-version-kind")
     assert widget == {"type": "object"}
+
+
+def test_the_metadata_of_a_custom_kind_and_of_its_list_is_described() -> None:
+    widget = attrs.evolve(WIDGET, schema="widgets.example.com/v1#described")
+    found = document(BUILTIN.with_kind(widget))["definitions"]
+    for name, text in (("Widget", "Standard object's metadata"), ("WidgetList", "Standard list")):
+        metadata = found[f"com.example.v1.{name}"]["properties"]["metadata"]
+        assert metadata["description"].startswith(text)
+        assert metadata["$ref"].startswith("#/definitions/")
