@@ -8,7 +8,7 @@ from enum import Enum, IntEnum
 from numbers import Integral, Number
 from pathlib import Path
 from types import NoneType, UnionType
-from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin
+from typing import Any, Final, Literal, TypeVar, Union, Unpack, get_args, get_origin
 
 from kube_actors._base.callbacks import takes
 from kube_actors._base.near_miss import did_you_mean
@@ -141,12 +141,17 @@ def _function_problem(function: Any, annotation: Any) -> str:
     is_counted = isinstance(parameters, list) and all(
         isinstance(each, type | TypeVar | UnionType) or get_args(each) for each in parameters
     )
-    if is_counted and not any("*" in str(each) for each in parameters):
+    if is_counted and not any(map(_is_variadic, parameters)):
         count = len(parameters)
         return (
             "" if takes(function, count) else f": it must take {count} argument{'s'[count == 1 :]}"
         )
     return ""
+
+
+def _is_variadic(parameter: Any) -> bool:
+    """Check for ``*Ts`` or ``*tuple[…]``, which stand for any number of parameters."""
+    return get_origin(parameter) is Unpack or getattr(parameter, "__unpacked__", False)
 
 
 def words(annotation: Any) -> str:
