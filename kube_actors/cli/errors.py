@@ -35,10 +35,11 @@ def server_errors(*kinds: type[Exception], hint: str) -> Iterator[None]:
     use, gets ``hint`` as advice.
     """
     from kube_actors.actor import Escalated
-    from kube_actors.cluster import InvalidConfig
+    from kube_actors.cluster import DataDirectoryError, InvalidConfig
     from kube_actors.serialization import OutputError
 
-    plain: tuple[type[Exception], ...] = (click.ClickException, Escalated, OutputError, *kinds)
+    with_own_advice = (click.ClickException, DataDirectoryError, Escalated, OutputError)
+    plain: tuple[type[Exception], ...] = (*with_own_advice, *kinds)
     expected: tuple[type[Exception], ...] = (InvalidConfig, MemoryError, OSError, *plain)
     try:
         yield

@@ -135,9 +135,11 @@ def test_a_target_port_that_no_scripted_container_declares_or_probes_gets_a_row(
         *exposed(app("wrong"), ports=other),
         *exposed(app("probed", container=probe), ports=other),
         *exposed(app("silent", container={"ports": []}), ports=other),
+        *exposed(app("undeclared", container={"ports": [], **probe})),
         *app("right"),
     ]
     hazards = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=right]")), 0).hazards
-    assert [(subject, cause) for subject, cause, _ in hazards] == [
-        ("service/default/wrong", "its targetPort is 8000, but the scripted pods declare only 80")
+    assert sorted((subject.split("/")[2], cause) for subject, cause, _ in hazards) == [
+        ("undeclared", "its targetPort is 80, but the scripted pods name only 8000"),
+        ("wrong", "its targetPort is 8000, but the scripted pods name only 80"),
     ]

@@ -342,6 +342,7 @@ def test_two_at_once_on_one_directory_are_refused(ups: Any, tmp_path: Path) -> N
     done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert done.returncode in (1, 2)
     assert "another running cluster" in done.stderr.splitlines()[-1]
+    assert "--listen" not in done.stderr
     assert "Traceback" not in done.stderr
 
 

@@ -163,11 +163,12 @@ def _undeclared_ports(
         declared = {port["containerPort"] for c in containers for port in c.get("ports", ())}
         probes = (c.get(f"{kind.value}Probe", {}) for c in containers for kind in ProbeKind)
         probed = {p[way]["port"] for p in probes for way in p.keys() & _PROBES_WITH_PORT}
+        known = {port for port in declared | probed if isinstance(port, int)}
         is_numeric = bool(targets) and all(isinstance(target, int) for target in targets)
-        is_apart = declared and is_numeric and targets.isdisjoint(declared | probed)
+        is_apart = known and is_numeric and targets.isdisjoint(known)
         if is_apart and any(is_scripted(pod, c["image"]) for c in containers):
-            wanted, known = (", ".join(map(str, sorted(each))) for each in (targets, declared))
-            cause = f"its targetPort is {wanted}, but the scripted pods declare only {known}"
+            wanted, others = (", ".join(map(str, sorted(each))) for each in (targets, known))
+            cause = f"its targetPort is {wanted}, but the scripted pods name only {others}"
             yield Hazard(name_of(service), cause, "correct targetPort, or declare that port")
 
 
