@@ -3,6 +3,7 @@
 import inspect
 import subprocess
 import sys
+from enum import EnumType
 from pathlib import Path
 
 import pytest
@@ -30,7 +31,8 @@ def problem(line):
     except (ImportError, AttributeError):
         return "is gone"
     today = surface.signature(thing)
-    if not words or today is None:
+    # Each version of Python describes the call of an enumeration in its own way.
+    if not words or today is None or isinstance(thing, EnumType):
         return ""
     kind, *parameters = words
     if kind == "async" and not inspect.iscoroutinefunction(thing):

@@ -339,3 +339,22 @@ def test_a_command_line_is_parsed(
 def test_a_program_that_cannot_start_is_rejected(source: str, options: Any, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         Program(source, **options)
+
+
+@pytest.mark.linux("waitid")
+def test_a_thread_in_waitid_lets_the_others_run_and_may_leave_the_child(folder: Path) -> None:
+    text = """
+import os, subprocess, threading, time
+child = subprocess.Popen(["sh", "-c", "cat; exit 3"], stdin=subprocess.PIPE)
+began = threading.Event()
+def wait():
+    began.set()
+    found = os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+    print(found.si_status, found.si_code == os.CLD_EXITED)
+(waiter := threading.Thread(target=wait)).start()
+began.wait()
+child.stdin.close()
+waiter.join()
+print(os.waitstatus_to_exitcode(os.waitpid(child.pid, 0)[1]))
+"""
+    assert run(folder, text)[:2] == ["3 True", "3"]

@@ -7,6 +7,7 @@ import posix
 import signal
 import subprocess
 import sys
+from functools import partial
 from multiprocessing.process import BaseProcess
 from typing import Any
 
@@ -36,6 +37,8 @@ def install() -> None:
         system=Builtin(_system, "system"),
         waitpid=Builtin(_waitpid, "waitpid"),
     )
+    if hasattr(os, "waitid"):
+        vars(os).update(waitid=Builtin(partial(_waitid, os.waitid), "waitid"))
     BaseProcess.start = _reject_fork  # type: ignore[method-assign]
 
 
@@ -60,6 +63,19 @@ def _waitpid(pid: int, options: int) -> tuple[int, int]:
     if options & os.WNOHANG and _children[pid].poll() is None:
         return 0, 0
     return pid, _wait_status(_children.pop(pid).wait())
+
+
+def _waitid(real: Any, kind: int, pid: int, options: int) -> Any:
+    """Wait for one child's exit on virtual time, as asyncio does in Python 3.14."""
+    if kind != os.P_PID or pid not in _children or not options & os.WEXITED:
+        return real(kind, pid, options)
+    if options & os.WNOHANG and _children[pid].poll() is None:
+        return None
+    code = _children[pid].wait()
+    if not options & os.WNOWAIT:
+        _children.pop(pid, None)
+    how = os.CLD_EXITED if code >= 0 else os.CLD_KILLED
+    return os.waitid_result((pid, os.getuid(), signal.SIGCHLD, abs(code), how))
 
 
 def _wait_status(code: int) -> int:
