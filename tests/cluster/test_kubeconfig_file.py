@@ -56,7 +56,8 @@ def path(tmp_path):
     ("name", "added"), [("work", "kube-actors"), ("kube-actors", "kube-actors-2")]
 )
 def test_what_was_added_is_all_that_is_removed(path, name, added):
-    path.write_text(THEIRS.replace("work", name))
+    # Their cluster has stopped. Only root could find that out for port 1.
+    path.write_text(THEIRS.replace("work", name).replace("127.0.0.1:1", "localhost:0"))
     before = read(path)
     with in_kubeconfig(path, ours("a"), switch_back=True):
         assert tokens(path) == {name: "theirs", added: "a"}
