@@ -76,7 +76,7 @@ def test_the_causes_of_failures_under_a_rollout():
     manifests = [
         *app("sound", 2, container=PROBE | SLEEP, annotations=SLOW),
         *app("abrupt", 2),
-        *app("db", 1, "StatefulSet", {"ports": [{"containerPort": 5432}]}),
+        *app("db", 1, "StatefulSet", {"ports": [{"containerPort": 5432}, {"containerPort": 80}]}),
         *app("unprobed", 2, container=SLEEP, annotations=SLOW),
         *app(
             "recreated", 2, container=PROBE | SLEEP, annotations=SLOW, strategy={"type": "Recreate"}
