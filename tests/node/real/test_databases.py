@@ -41,6 +41,8 @@ spec:
   template:
     metadata: {labels: {app: db, cluster-name: db}}
     spec:
+      # As PID 1, Patroni before 4.1 logs from a SIGCHLD handler, and can deadlock as it promotes.
+      shareProcessNamespace: true
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       affinity:
         podAntiAffinity:
