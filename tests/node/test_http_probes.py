@@ -97,6 +97,21 @@ async def test_redirects_are_followed_on_the_host_and_warned_of_beyond(scheme: s
                 await server.ask(path)
 
 
+@pytest.mark.parametrize("alert", ["", "15030300020100"], ids=["bare", "close_notify"])
+async def test_a_server_that_closes_during_the_handshake_is_an_eof(alert: str) -> None:
+    async def close(stream: ByteStream) -> None:
+        async with stream:
+            await stream.receive()
+            await stream.send(bytes.fromhex(alert))
+
+    listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(listener.serve, close)
+        with pytest.raises(ProbeFailed, match=r'/": EOF$'):
+            await Server("HTTPS", listener.extra(SocketAttribute.local_port)).ask("/")
+        tasks.cancel_scope.cancel()
+
+
 async def test_a_hook_is_content_with_any_answer_but_not_with_none() -> None:
     async with serving() as server:
         assert await server.ask("/ill", hook=True) == ""

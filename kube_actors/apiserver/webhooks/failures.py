@@ -10,6 +10,12 @@ from kube_actors.outbound import connection_error_reason
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)
 _OTHER_HOST = (62, 64)
+_CLOSED = (
+    anyio.EndOfStream,
+    anyio.BrokenResourceError,
+    anyio.ClosedResourceError,
+    ssl.SSLZeroReturnError,  # The peer closed during the handshake.
+)
 
 
 class WebhookFailed(Exception):
@@ -20,12 +26,12 @@ def describe_connection_error(error: BaseException, host: str, port: int) -> str
     """Return Go's error message for a failed connection to ``host`` and ``port``."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"tls: failed to verify certificate: x509: {_certificate(error, host)}"
+    if isinstance(error, _CLOSED):
+        return "EOF"
     if isinstance(error, ssl.SSLError):
         if "WRONG_VERSION_NUMBER" in str(error):
             return "http: server gave HTTP response to HTTPS client"
         return f"remote error: tls: {(error.reason or str(error)).lower().replace('_', ' ')}"
-    if isinstance(error, anyio.EndOfStream | anyio.BrokenResourceError | anyio.ClosedResourceError):
-        return "EOF"
     return f"dial tcp {with_port(host, port)}: connect: {connection_error_reason(error)}"
 
 

@@ -180,6 +180,8 @@ def _local_redirect(request: Request, location: str) -> Request | None:
 def _describe(error: Exception) -> str:
     if isinstance(error, ssl.SSLError) and getattr(error, "reason", "") in _NOT_TLS:
         return _PLAIN_HTTP
+    if isinstance(error, ssl.SSLZeroReturnError):  # The peer closed during the handshake.
+        return "EOF"
     if isinstance(error, MalformedResponse):
         return f"malformed HTTP response: {error}"
     return connection_error_reason(error) or "EOF"

@@ -153,7 +153,8 @@ async def test_a_hook_that_is_slow_fails_or_says_too_much_is_told_as_client_go_d
 async def test_what_does_not_speak_http_over_tls_is_told_from_what_is_gone() -> None:
     listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
     port = listener.extra(SocketAttribute.local_port)
-    words: list[bytes] = [b"HTTP/1.1 400 Bad Request\r\n\r\n", b""]
+    close_notify = bytes.fromhex("15030300020100")
+    words: list[bytes] = [b"HTTP/1.1 400 Bad Request\r\n\r\n", b"", close_notify]
 
     async def handle(stream: SocketStream) -> None:
         async with stream:
@@ -169,7 +170,7 @@ async def test_what_does_not_speak_http_over_tls_is_told_from_what_is_gone() -> 
         assert await failure(c, config) == (
             place + "http: server gave HTTP response to HTTPS client"
         )
-        assert await failure(c, config) == place + "EOF"
+        assert [await failure(c, config) for _ in range(2)] == [place + "EOF"] * 2
         tasks.cancel_scope.cancel()
     await listener.aclose()
 
