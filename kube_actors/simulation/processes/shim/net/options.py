@@ -16,7 +16,14 @@ _INT, _LINGER, _TIMEVAL = struct.Struct("i"), struct.Struct("ii"), struct.Struct
 _LEVELS = {"SO": socket.SOL_SOCKET, "TCP": 6, "IP": 0, "IPV6": 41}
 _BUFFER_BYTES = 256 << 10
 
-_SWITCHES = ("SO_KEEPALIVE", "SO_REUSEADDR", "SO_REUSEPORT", "IPV6_V6ONLY", "TCP_NODELAY")
+_SWITCHES = (
+    "SO_KEEPALIVE",
+    "SO_REUSEADDR",
+    "SO_REUSEPORT",
+    "SO_EXCLUSIVEADDRUSE",  # Windows only; it asks for what every socket here has by default.
+    "IPV6_V6ONLY",
+    "TCP_NODELAY",
+)
 _NUMBERS = {
     "TCP_KEEPIDLE": (7200, range(1, 1 << 15)),
     "TCP_KEEPINTVL": (75, range(1, 1 << 15)),
