@@ -33,11 +33,12 @@ if TYPE_CHECKING:
     from kube_actors.node.images.dockerfile import Stage, read_dockerfile
     from kube_actors.node.images.engines import has_engine, wake_podman
     from kube_actors.node.images.entries import parse_images
-    from kube_actors.node.images.layers import BadImage
+    from kube_actors.node.images.errors import BadImage, is_disk_full
     from kube_actors.node.images.owners import owned_root
     from kube_actors.node.images.registry import pull
     from kube_actors.node.images.sources import Fetch
-    from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage, is_disk_full
+    from kube_actors.node.images.store import HeldImage, ImageStore
+    from kube_actors.node.images.stored_image import StoredImage
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
@@ -46,16 +47,12 @@ else:
             "kube_actors.node.images.dockerfile": ["Stage", "read_dockerfile"],
             "kube_actors.node.images.engines": ["has_engine", "wake_podman"],
             "kube_actors.node.images.entries": ["parse_images"],
-            "kube_actors.node.images.layers": ["BadImage"],
+            "kube_actors.node.images.errors": ["BadImage", "is_disk_full"],
             "kube_actors.node.images.owners": ["owned_root"],
             "kube_actors.node.images.registry": ["pull"],
             "kube_actors.node.images.sources": ["Fetch"],
-            "kube_actors.node.images.store": [
-                "HeldImage",
-                "ImageStore",
-                "StoredImage",
-                "is_disk_full",
-            ],
+            "kube_actors.node.images.store": ["HeldImage", "ImageStore"],
+            "kube_actors.node.images.stored_image": ["StoredImage"],
         },
     )
 

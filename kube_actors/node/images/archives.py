@@ -18,11 +18,13 @@ import orjson
 
 from kube_actors.api import names as spelling
 from kube_actors.node.images.catalogue import full_name
-from kube_actors.node.images.layers import BadImage, within
+from kube_actors.node.images.errors import BadImage, refusing
+from kube_actors.node.images.layers import within
 from kube_actors.node.images.manifests import candidates, digest_in, read_document, take
 from kube_actors.node.images.platforms import ARCHITECTURE
 from kube_actors.node.images.resolution import Origin
-from kube_actors.node.images.store import LOADED, ImageStore, inflating, refusing
+from kube_actors.node.images.store import LOADED, ImageStore
+from kube_actors.node.images.unpacking import inflating
 
 _NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 _DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {b"BZh": bz2.open, b"\xfd7z": lzma.open}

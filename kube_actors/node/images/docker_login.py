@@ -9,7 +9,7 @@ from pathlib import Path
 import orjson
 
 from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, repository_of
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage
 from kube_actors.node.images.logins import logins_in_config
 from kube_actors.node.images.user_tools import ToolFailed, tool_output
 

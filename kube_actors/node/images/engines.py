@@ -12,10 +12,13 @@ import orjson
 
 from kube_actors.host import as_namespace_root, has_other_ids
 from kube_actors.node.images.archives import load_tar
+from kube_actors.node.images.errors import refusing
 from kube_actors.node.images.platforms import rank
+from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.resolution import LocalImage, Origin
 from kube_actors.node.images.spellings import spellings
-from kube_actors.node.images.store import ImageStore, Meter, refusing, sha256_digest
+from kube_actors.node.images.store import ImageStore
+from kube_actors.node.images.unpacking import sha256_digest
 from kube_actors.node.images.user_tools import ToolFailed, run_tool, tool_output
 
 _ENGINES: Final = ("docker", "podman")
@@ -141,7 +144,7 @@ def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) ->
             meter(archive.tell(), max(image.size_bytes, archive.tell()))
 
         # By its ID, since a build may move the name meanwhile.
-        command = [image.engine, "save", image.id.removeprefix("sha256:")]
+        command = [image.engine, "save", image.id]
         run_tool(command, _SAVE_S, write, wrapper=image.wrapper)
         archive.seek(0)
         load_tar(store, archive, name, Origin("engine", is_private=True, engine_id=image.id))

@@ -21,6 +21,7 @@ from attrs import define
 
 from kube_actors.host import is_real_root
 from kube_actors.node.confinement import parts_below, segment
+from kube_actors.node.images.errors import BadImage
 
 _WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
 _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
@@ -33,10 +34,6 @@ _TOO_MUCH = "the unpacked image exceeds the size or file count limit"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
 """The maximum total of path components in the link targets followed to resolve one path."""
-
-
-class BadImage(ValueError):
-    """The image is invalid or does not match its digest; nothing was stored."""
 
 
 @define
@@ -112,11 +109,11 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
     ):
         for number, (member, content) in enumerate(members):
             # Count the metadata too: one long global header can apply to every later entry.
-            said = json.dumps([member.type[0], *(getattr(member, name) for name in _KEPT)])
-            left.bytes -= abs(member.size) + len(said)
-            if left.bytes < 0 or number >= left.files or len(said) > _ENTRY_BYTES_MAX:
+            entry = json.dumps([member.type[0], *(getattr(member, name) for name in _KEPT)])
+            left.bytes -= abs(member.size) + len(entry)
+            if left.bytes < 0 or number >= left.files or len(entry) > _ENTRY_BYTES_MAX:
                 raise BadImage(f"{member.name[:200]}: {_TOO_MUCH}")
-            print(said, file=entries)
+            print(entry, file=entries)
             if content is not None:
                 with (place := layer / str(number)).open("xb") as file:
                     shutil.copyfileobj(content, file)

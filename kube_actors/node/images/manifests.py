@@ -8,10 +8,12 @@ from typing import IO, Any
 
 import orjson
 
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage
 from kube_actors.node.images.platforms import ARCHITECTURE, rank
+from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.resolution import Origin
-from kube_actors.node.images.store import ImageStore, Meter, sha256_digest
+from kube_actors.node.images.store import ImageStore
+from kube_actors.node.images.unpacking import sha256_digest
 
 Fetch = Callable[[str, str], AbstractContextManager[IO[bytes]]]
 """A function that opens a manifest or blob, given ``manifests`` or ``blobs`` and a reference."""

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import orjson
 
+from kube_actors.node.images.errors import refusing
 from kube_actors.node.images.layers import Allowance, Owners, lay
-from kube_actors.node.images.store import StoredImage, refusing
+from kube_actors.node.images.stored_image import StoredImage
 from kube_actors.serialization import remove_tree
 
 with suppress(ImportError):  # Only real pods use images, and they need Linux.

@@ -18,10 +18,11 @@ import orjson
 
 from kube_actors.node.images.catalogue import HUB, full_name, repository_of, split_name
 from kube_actors.node.images.challenges import parse_challenges
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage, refusing
 from kube_actors.node.images.manifests import MEDIA_TYPES, take
+from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.resolution import Origin
-from kube_actors.node.images.store import ImageStore, Meter, refusing
+from kube_actors.node.images.store import ImageStore
 from kube_actors.node.images.transport import Transport, Unreachable, basic, is_loopback
 
 _ACCEPT = ", ".join((*MEDIA_TYPES, "*/*"))

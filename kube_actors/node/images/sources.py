@@ -9,10 +9,11 @@ from attrs import evolve
 from kube_actors.node.images.catalogue import repository_of
 from kube_actors.node.images.docker_login import own_logins
 from kube_actors.node.images.engines import copy_local, find_local
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage
+from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.registry import pull
 from kube_actors.node.images.resolution import LocalImage, Named, Step, resolve
-from kube_actors.node.images.store import ImageStore, Meter
+from kube_actors.node.images.store import ImageStore
 
 
 class Fetch:

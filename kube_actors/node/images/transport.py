@@ -12,7 +12,7 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnec
 from ipaddress import ip_address
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage
 
 _SILENCE_S = 30.0
 

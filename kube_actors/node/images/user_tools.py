@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from io import BytesIO
 
 from kube_actors.host import real_time_only, start_outside
-from kube_actors.node.images.layers import BadImage
+from kube_actors.node.images.errors import BadImage
 
 _PIECE = 1 << 20
 

@@ -77,7 +77,7 @@ def test_images_have_a_common_layer_once_and_neither_changes_the_other(
 def test_an_image_that_uses_up_links_keeps_its_layer_to_itself(
     store: ImageStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kube_actors.node.images.store._LINKS_MAX", 3)
+    monkeypatch.setattr("kube_actors.node.images.unpacking._LINKS_MAX", 3)
     files_of(store, LAYER, tar(*((n, {"type": tarfile.LNKTYPE, "linkname": "a"}) for n in "bcd")))
     load(store, saved(tmp_path / "y", layout("y:1", LAYER)))
     with closing(store.open("y:1")) as image:
@@ -126,7 +126,9 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
 def test_what_is_refused_leaves_nothing(
     store: ImageStore, monkeypatch: pytest.MonkeyPatch, entries: Any, said: str
 ) -> None:
-    monkeypatch.setattr("kube_actors.node.images.store.Allowance", partial(Allowance, 3 << 20, 10))
+    monkeypatch.setattr(
+        "kube_actors.node.images.unpacking.Allowance", partial(Allowance, 3 << 20, 10)
+    )
     with pytest.raises(BadImage, match=said):
         files_of(store, tar(*entries))
     assert [each.suffix for each in store.directory.glob("*/*")] == [".lock"]
