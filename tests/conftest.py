@@ -48,6 +48,7 @@ os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
 # No test may reach the developer's container engines, or use their logins.
 os.environ["DOCKER_HOST"] = os.environ["CONTAINER_HOST"] = "unix:///nonexistent"
 os.environ["DOCKER_CONFIG"] = "/nonexistent"
+os.environ.pop("DOCKER_AUTH_CONFIG", None)
 # matplotlib would keep its list of fonts in the home directory.
 os.environ["MPLCONFIGDIR"] = str(Path(__file__).parents[1] / "build" / "matplotlib")
 # Every pytest that a test starts would spend a second on importing this plugin.

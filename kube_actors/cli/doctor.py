@@ -9,13 +9,23 @@ from kube_actors.cli.output import echo
 def doctor() -> None:
     """Try what this machine can do for real pods, and say how to get what it lacks.
 
+    It also asks Docker and Podman, and copies an image from each into a temporary directory.
     Simulated pods, virtual time and the lab need none of it. The exit code is 0 either way.
     """
     from kube_actors.host.features import FEATURES
+    from kube_actors.node.images import check_engines
 
     for feature in FEATURES:
         if lack := feature.lack():
-            echo(f"no   {feature.name}: {lack.reason}")
-            echo(f"       without it: {feature.cost}", f"       to mend it: {lack.remedy}")
+            _print_lack(feature.name, lack.reason, feature.cost, lack.remedy)
         else:
             echo(f"yes  {feature.name}")
+    for check in check_engines():
+        if check.works is False:
+            _print_lack(check.subject, check.detail, check.cost, check.remedy)
+        else:
+            echo(f"{'yes' if check.works else '?':<5}{check.subject}: {check.detail}")
+
+
+def _print_lack(subject: str, reason: str, cost: str, remedy: str) -> None:
+    echo(f"no   {subject}: {reason}", f"       without it: {cost}", f"       to mend it: {remedy}")

@@ -1,7 +1,8 @@
-"""Tells the user of ``up`` and ``run`` at once which image cannot start, and what to do."""
+"""Tells the user of ``up`` and ``run`` which image is being fetched, and which cannot start."""
 
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
+from math import ceil
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -18,6 +19,8 @@ _REASONS: Final = (
     *_MISSING,
     *("InvalidImageName", "CreateContainerError", "RunContainerError", "StartError"),
 )
+_MEGABYTE: Final = 10**6
+_STEP_BYTES_MIN: Final = 25 * _MEGABYTE
 
 
 class Failure(NamedTuple):
@@ -59,11 +62,38 @@ def notice(failure: Failure, catalogue: Path | None, *, has_catalogue: bool) -> 
         yield f"  {suggest_entry(failure.image, failure.container, origin)}"
 
 
+class TransferLines:
+    """Prints a line when a copy or pull begins, after each tenth of a large image, and at its end.
+
+    A progress bar would overwrite the output of the command that ``run`` runs.
+    """
+
+    def __init__(self, say: Callable[[str], None]) -> None:
+        self._say = say
+        self._shown_bytes: dict[str, int] = {}
+
+    def __call__(self, transfer: "images.Transfer") -> None:
+        image, done, total = transfer.image, transfer.done_bytes, transfer.total_bytes
+        doing, finished = (
+            ("copying", "copied") if transfer.kind == "copy" else ("pulling", "pulled")
+        )
+        if transfer.state != "running":
+            self._shown_bytes.pop(image, None)
+            if transfer.state == "stored":
+                self._say(f"image {image}: {finished} from {transfer.source}")
+        elif image not in self._shown_bytes:
+            self._shown_bytes[image] = 0
+            self._say(f"image {image}: {doing} {ceil(total / _MEGABYTE)} MB from {transfer.source}")
+        elif done - self._shown_bytes[image] >= max(total // 10, _STEP_BYTES_MIN):
+            self._shown_bytes[image] = done
+            self._say(f"image {image}: {done // _MEGABYTE} of {ceil(total / _MEGABYTE)} MB")
+
+
 @asynccontextmanager
 async def reporting_images(
     cluster: Cluster, catalogue: Path | None, say: Callable[[str], None]
 ) -> AsyncIterator[None]:
-    """During the block, ``say`` once for each image that it cannot start on a real node."""
+    """During the block, ``say`` how images arrive, and once for each that it cannot start."""
     runtimes = {node.name: node.runtime for node in cluster.config.nodes}
     reported: set[str] = set()
 
@@ -83,5 +113,6 @@ async def reporting_images(
             pods = Informer(cluster.client, "pods", project=project)
             pods.subscribe(seen)
             tasks.start_soon(pods.run)
-        yield
+        with images.observing_transfers(TransferLines(say)):
+            yield
         tasks.cancel_scope.cancel()

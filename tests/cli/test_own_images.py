@@ -116,6 +116,10 @@ SERVE = """
 docker-registry serve registry.yaml >registry.log 2>&1 &
 until grep -q listening registry.log; do sleep 0.1; done
 """
+PULL = f"""
+from kube_actors.node.images import Fetch, ImageStore
+print(Fetch(ImageStore(), "{REGISTRY}/tools").from_registry())
+"""
 CHAOS = (
     "kube-actors chaos run -f chart/ --runtime oci --client client.py --masters 1 --nodes 1 "
     "--sweep-only --fault container-exit --repeats 0"
@@ -176,6 +180,21 @@ def test_a_chart_is_tested_with_its_images_from_podman_and_from_a_private_regist
     assert (home / "registry.log").read_text().count(
         '"GET /v2/tools/manifests/latest HTTP/1.1" 200'
     ) == 1
+
+
+@pytest.mark.parametrize(
+    "before", ["true", "unset XDG_RUNTIME_DIR", "unset XDG_RUNTIME_DIR; chmod 0 /run/user/*"]
+)
+def test_the_login_is_found_where_podman_login_has_put_it(home, before):
+    script = f"""
+    export DOCKER_CONFIG=/nonexistent KUBE_ACTORS_IMAGES=$(mktemp -d -p .cache)
+    {before}
+    podman login --tls-verify=false --username ann --password made-up {REGISTRY}
+    unshare --map-root-user python -c '{PULL}'
+    podman logout {REGISTRY}
+    """
+    code, output = shell(home, f"mkdir -p .cache{SERVE}{script}")
+    assert (code, f"pulled from {REGISTRY}" in output) == (0, True), output
 
 
 def test_a_suite_runs_as_the_user_and_its_pods_get_what_it_builds(home):

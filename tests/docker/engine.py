@@ -5,6 +5,7 @@ It needs root. Mark a test ``system("dockerd")``. To try things by hand:
 """
 
 import argparse
+import ctypes
 import json
 import os
 import shutil
@@ -68,11 +69,26 @@ class Engine:
         assert done.returncode == 0, f"{command}: {done.stderr}"
         return done.stdout.strip()
 
+    @contextmanager
+    def entering_network(self) -> Iterator[None]:
+        """Move this thread, and the threads and processes that it starts, into that network."""
+        with open("/proc/thread-self/ns/net") as own, open(f"/proc/{self.pid}/ns/net") as engines:
+            _set_namespace(engines.fileno())
+            try:
+                yield
+            finally:
+                _set_namespace(own.fileno())
+
     def install_plugins(self, config_directory: Path) -> None:
         """Let the client with this ``$DOCKER_CONFIG`` find buildx, which ``docker build`` uses."""
         config_directory.mkdir(parents=True, exist_ok=True)
         if (plugins := _prefix() / "libexec/docker/cli-plugins").exists():
             (config_directory / "cli-plugins").symlink_to(plugins)
+
+
+def _set_namespace(descriptor: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(descriptor, 0):
+        raise OSError(ctypes.get_errno(), "setns")
 
 
 def _prefix() -> Path:

@@ -48,7 +48,7 @@ class Block(NamedTuple):
     @property
     def file(self) -> str | None:
         """The file name in its first line, if any."""
-        found = re.match(r"[#;] (\w+\.\w+)\n", self.text)
+        found = re.match(r"[#;] (\w+\.\w+|Dockerfile)\n", self.text)
         return found[1] if found else None
 
     @property

@@ -2,7 +2,8 @@
 
 ``.ci/installed`` runs it. Each page starts in an empty directory and without a cluster. It has
 kubectl, and the packages that its own ``pip install`` commands name. Started as root, it runs all
-commands but those as an ordinary user.
+commands but those as an ordinary user. A page with ``docker`` commands gets a real Docker Engine
+with the containerd image store, and runs in that engine's network.
 """
 
 import argparse
@@ -13,12 +14,14 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
-from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks
+from tests.docker.base_images import import_databases, publish_python
+from tests.docker.engine import Engine, docker_engine
+from tests.examples.manual import ROOT, TUTORIALS, Block, Terminal, read_blocks
 from tests.ordinary_user import UID, as_user
-from tests.programs import INSTALL
+from tests.programs import INSTALL, find_program
 
 
 class InstalledTerminal(Terminal):
@@ -31,6 +34,16 @@ class InstalledTerminal(Terminal):
         if os.geteuid() == 0:
             self._prefix = as_user(directory, is_offline=False)
             self._give(*directory.iterdir())
+
+    def use_docker(self, engine: Engine) -> None:
+        """Let the user reach ``engine``, as a member of the group ``docker`` does."""
+        config = self._directory / ".docker"
+        engine.install_plugins(config)
+        self._give(config)
+        self._env.pop("DOCKER_CONFIG", None)
+        self._env["DOCKER_HOST"] = engine.env["DOCKER_HOST"]
+        self._env["PATH"] = f"{engine.directory / 'bin'}{os.pathsep}{self._env['PATH']}"
+        self._prefix = [*engine.in_network, *self._prefix]
 
     def _give(self, *paths: Path) -> None:
         """Let the user edit the page's files, and Python keep its byte code."""
@@ -63,14 +76,30 @@ def undoing_installs(env: Path) -> Iterator[None]:
         (shutil.rmtree if path.is_dir() else os.unlink)(path)
 
 
+def _uses_docker(block: Block) -> bool:
+    return any(command.startswith("docker ") for command, _ in block.commands)
+
+
+@contextmanager
+def _engine_with_images(commands: str) -> Iterator[Engine]:
+    with docker_engine("containerd", has_registry=True) as engine:
+        if "examples/orders" in commands:
+            publish_python(engine, ROOT / "examples/orders/requirements.txt")
+            import_databases(engine)
+        else:
+            publish_python(engine, Path(os.devnull))
+        yield engine
+
+
 def follow_page(blocks: list[Block], env: Path) -> None:
     """Run a page's commands in order, and each of its Python files that no command names."""
     commands = " ".join(command for block in blocks for command, _ in block.commands)
-    with (
-        undoing_installs(env),
-        tempfile.TemporaryDirectory() as directory,
-        closing(InstalledTerminal(Path(directory), blocks, env)) as terminal,
-    ):
+    with ExitStack() as stack:
+        stack.enter_context(undoing_installs(env))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        terminal = stack.enter_context(closing(InstalledTerminal(directory, blocks, env)))
+        if any(map(_uses_docker, blocks)):
+            terminal.use_docker(stack.enter_context(_engine_with_images(commands)))
         for block in blocks:
             terminal.follow(block)
             if block.language == "python" and block.file and block.file not in commands:
@@ -87,6 +116,11 @@ def main() -> None:
         began = time.monotonic()
         blocks = [block for block in read_blocks() if block.page == page and block.runs]
         assert blocks, f"{page} has nothing to run"
+        if any(map(_uses_docker, blocks)) and (os.geteuid() or not find_program("dockerd")):
+            reason = f"{page}: skipped the Docker commands, which need root and `make programs`"
+            assert os.environ.get("CI") != "true", reason
+            print(reason)
+            blocks = [block for block in blocks if not _uses_docker(block)]
         follow_page(blocks, arguments.env)
         print(f"{page}: passed in {time.monotonic() - began:.0f} s", flush=True)
 

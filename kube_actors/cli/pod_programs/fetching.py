@@ -99,7 +99,7 @@ def _fetch(
             fetch.from_anywhere("Never")  # Another pod's pull may well be on another node.
         origin = fetch.from_anywhere(policy, logins)
     if (image := store.open(name)) is None:
-        raise BadImage("it was removed meanwhile")
+        raise BadImage("another command removed it from the image store meanwhile")
     return image, origin, fetch.doubt
 
 

@@ -31,10 +31,12 @@ from kube_actors.node.images.python_image import PythonImage
 if TYPE_CHECKING:
     from kube_actors.node.images.archives import load
     from kube_actors.node.images.dockerfile import Stage, read_dockerfile
+    from kube_actors.node.images.engine_check import check_engines
     from kube_actors.node.images.engines import has_engine, wake_podman
     from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.errors import BadImage, is_disk_full
     from kube_actors.node.images.owners import owned_root
+    from kube_actors.node.images.progress import Transfer, observing_transfers
     from kube_actors.node.images.registry import pull
     from kube_actors.node.images.sources import Fetch
     from kube_actors.node.images.store import HeldImage, ImageStore
@@ -45,10 +47,12 @@ else:
         {
             "kube_actors.node.images.archives": ["load"],
             "kube_actors.node.images.dockerfile": ["Stage", "read_dockerfile"],
+            "kube_actors.node.images.engine_check": ["check_engines"],
             "kube_actors.node.images.engines": ["has_engine", "wake_podman"],
             "kube_actors.node.images.entries": ["parse_images"],
             "kube_actors.node.images.errors": ["BadImage", "is_disk_full"],
             "kube_actors.node.images.owners": ["owned_root"],
+            "kube_actors.node.images.progress": ["Transfer", "observing_transfers"],
             "kube_actors.node.images.registry": ["pull"],
             "kube_actors.node.images.sources": ["Fetch"],
             "kube_actors.node.images.store": ["HeldImage", "ImageStore"],
@@ -72,11 +76,14 @@ __all__ = [
     "SCRIPTED_IMAGE",
     "Stage",
     "StoredImage",
+    "Transfer",
+    "check_engines",
     "has_engine",
     "is_disk_full",
     "load",
     "logins_for",
     "missing_names",
+    "observing_transfers",
     "owned_root",
     "parse_images",
     "pull",

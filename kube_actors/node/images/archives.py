@@ -29,8 +29,8 @@ from kube_actors.node.images.unpacking import inflating
 _NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 _DECOMPRESSORS: Mapping[bytes, Callable[[Any], Any]] = {b"BZh": bz2.open, b"\xfd7z": lzma.open}
 _NO_IMAGE = (
-    "it has neither manifest.json nor index.json: give what `docker save` writes, "
-    "not `docker export`"
+    "the archive or directory has neither manifest.json nor index.json; create it with "
+    "`docker save`, not `docker export`"
 )
 _Json = Mapping[str, Any]
 
@@ -48,7 +48,7 @@ def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[st
         stream: Any = stack.enter_context(source.open("rb")) if isinstance(source, Path) else source
         stream = stream if hasattr(stream, "peek") else BufferedReader(stream)
         if not (magic := stream.peek(3)[:3]):
-            raise BadImage("it is empty")
+            raise BadImage("the archive is empty; check that `docker save` succeeded")
         decompress = _DECOMPRESSORS.get(magic)
         plain = stack.enter_context(decompress(stream) if decompress else inflating(stream))
         if plain is not stream or not stream.seekable():
@@ -56,21 +56,27 @@ def load(store: ImageStore, source: Path | IO[bytes], name: str = "") -> list[st
             try:
                 shutil.copyfileobj(plain, plain := stack.enter_context(store.spool()))
             except lzma.LZMAError as error:
-                raise BadImage(str(error)) from None
+                raise BadImage(f"the xz archive is damaged ({error}); create it again") from None
             plain.seek(0)
         return load_tar(store, plain, name)
 
 
-def load_tar(store: ImageStore, file: IO[bytes], name: str, origin: Origin = LOADED) -> list[str]:
-    """Load an uncompressed archive."""
+def load_tar(
+    store: ImageStore,
+    file: IO[bytes],
+    name: str,
+    origin: Origin = LOADED,
+    unpacked: Callable[[int], None] = lambda read_bytes: None,
+) -> list[str]:
+    """Load an uncompressed archive. ``unpacked`` gets the bytes of layers that have been read."""
     try:
         archive = tarfile.open(fileobj=file, mode="r:")  # noqa: SIM115
     except tarfile.ReadError:
-        raise BadImage("it is no tar archive: give what `docker save` writes") from None
+        raise BadImage("the data is not a tar archive; create one with `docker save`") from None
     with archive:
         members = {os.path.normpath(each.name).lstrip("/"): each for each in archive}
         parts = _Parts(members.__contains__, lambda path: archive.extractfile(members[path]))
-        return _load(store, parts, name, origin)
+        return _load(store, parts, name, origin, unpacked)
 
 
 class _Parts:
@@ -85,14 +91,26 @@ class _Parts:
         for path in (os.path.normpath(reference), f"blobs/sha256/{hexadecimal}", hexadecimal):
             if self.has(path):
                 return self._open(path)
-        raise BadImage(f"it is incomplete: {reference[:200]} is missing")
+        raise BadImage(f"the image archive lacks {reference[:200]}; build or pull the image again")
 
     def read(self, name: str) -> bytes:
         return read_document(self.fetch, "", name)
 
 
-def _load(store: ImageStore, parts: _Parts, name: str, origin: Origin) -> list[str]:
-    add = partial(take, store, origin=origin)
+def _load(
+    store: ImageStore,
+    parts: _Parts,
+    name: str,
+    origin: Origin,
+    unpacked: Callable[[int], None] = lambda read_bytes: None,
+) -> list[str]:
+    add = partial(take, store, origin=origin, meter=lambda done, total: unpacked(done))
+    read_by_layer: dict[int, int] = {}
+
+    def note(layer: int, read_bytes: int) -> None:
+        read_by_layer[layer] = read_bytes
+        unpacked(sum(read_by_layer.values()))
+
     listing = orjson.loads(parts.read("manifest.json")) if parts.has("manifest.json") else None
     if isinstance(listing, dict):  # The directories of Skopeo and Podman have one manifest.
         document = parts.read("manifest.json")
@@ -106,13 +124,15 @@ def _load(store: ImageStore, parts: _Parts, name: str, origin: Origin) -> list[s
     is_named = name or all(each.get("RepoTags") for each in listing or ())
     if listing and (is_named or not parts.has("index.json")):
         if name and len({each["Config"] for each in listing}) > 1:
-            raise BadImage("it has several images, which cannot all get one name")
+            raise BadImage(
+                "the archive has several images, but --name names only one; save a single image"
+            )
         loaded = []
         for each in listing:
             loaded += (names := _names([name] if name else each.get("RepoTags") or ()))
             layers = [partial(parts.fetch, "", layer) for layer in each["Layers"]]
             config = parts.read(each["Config"])
-            store.add(names, config, layers, origin=origin)
+            store.add(names, config, layers, origin=origin, note=note)
         return loaded
     if not parts.has("index.json"):
         raise BadImage(_NO_IMAGE)
@@ -121,7 +141,9 @@ def _load(store: ImageStore, parts: _Parts, name: str, origin: Origin) -> list[s
         # Entries with the same name are either platforms, or versions with the newest last.
         suitable = candidates(entries[::-1]) if len(entries) > 1 else entries
         if not suitable:
-            raise BadImage(f"{found} has no image for linux/{ARCHITECTURE}")
+            raise BadImage(
+                f"{found} has no image for this machine; build it for linux/{ARCHITECTURE}"
+            )
         add([found], digest_in(suitable[0]), parts.fetch)
     return list(by_name)
 
@@ -131,18 +153,18 @@ def _index_entries(entries: Sequence[_Json], name: str) -> dict[str, list[_Json]
     for each in entries:
         annotations = each.get("annotations", {})
         # Ignore a bare tag: it has no meaning outside its layout.
-        said = [n for n in map(annotations.get, _NAMED_BY) if n and ":" in n]
+        references = [n for n in map(annotations.get, _NAMED_BY) if n and ":" in n]
         is_attestation = (each.get("platform") or {}).get("os") == "unknown"
         if not (is_attestation or "io.containerd.manifest.subject" in annotations):
-            by_name.setdefault(_names([name] if name else said[:1])[0], []).append(each)
+            by_name.setdefault(_names([name] if name else references[:1])[0], []).append(each)
     return by_name
 
 
 def _names(given: Sequence[str]) -> list[str]:
     if not given:
         raise BadImage(
-            "the image has no name that a pod could refer to: give it one, as in --name app:1"
+            "the image has no name that a pod could refer to; name it, as in --name app:1"
         )
     for wrong in filterfalse(spelling.is_image, given):
-        raise BadImage(f"{wrong[:200]!r} is not a valid image reference, such as --name app:1")
+        raise BadImage(f"{wrong[:200]!r} is not a valid image name; give one as in --name app:1")
     return list(map(full_name, given))

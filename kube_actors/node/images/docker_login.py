@@ -2,12 +2,13 @@
 
 import os
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import orjson
 
+from kube_actors.host import as_namespace_root
 from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, repository_of
 from kube_actors.node.images.errors import BadImage
 from kube_actors.node.images.logins import logins_in_config
@@ -17,8 +18,27 @@ _HELPER_S = 60.0
 """A helper may ask for a passphrase."""
 _TOKEN_USER = "<token>"
 _SYSTEM = Path("/etc/containers")
+_PODMAN_TEMPORARY = ("podman-run", "storage-run", "containers-user")
+"""How versions of Podman name their runtime directory in /tmp, before the UID."""
+_LEGACY_FILE = ".dockercfg"
+"""Podman still reads this file, which holds only what the others have under ``auths``."""
 _AUTH_FILES = "containers-auth.json"
 """Stands for the files among Podman's ``credential-helpers``."""
+
+
+def _podman_runtime_directories(home: Path) -> Iterator[Path]:
+    """Yield the directories in which ``podman login`` may have written ``containers/auth.json``."""
+    if chosen := os.environ.get("XDG_RUNTIME_DIR"):
+        yield Path(chosen)
+        return
+    root = as_namespace_root()  # A command that runs images is root in a user namespace.
+    uid, temporary = root.uid if root else os.getuid(), Path(os.environ.get("TMPDIR") or "/tmp")
+    names = (f"{prefix}-{uid}" for prefix in _PODMAN_TEMPORARY)
+    for directory in (Path(f"/run/user/{uid}"), *map(temporary.joinpath, names), home / "rundir"):
+        with suppress(OSError):
+            # Anybody can create these names in /tmp.
+            if directory.lstat().st_uid == os.geteuid():
+                yield directory
 
 
 def _config_files() -> Iterator[Path]:
@@ -27,11 +47,20 @@ def _config_files() -> Iterator[Path]:
     yield Path(env.get("DOCKER_CONFIG") or home / ".docker", "config.json")
     if env.get("REGISTRY_AUTH_FILE"):
         yield Path(env["REGISTRY_AUTH_FILE"])
-    if env.get("XDG_RUNTIME_DIR"):
-        yield Path(env["XDG_RUNTIME_DIR"], "containers", "auth.json")
-    else:
+    for directory in _podman_runtime_directories(home):
+        yield directory / "containers" / "auth.json"
+    if not env.get("XDG_RUNTIME_DIR"):
         yield Path(f"/run/containers/{os.getuid()}/auth.json")
     yield Path(env.get("XDG_CONFIG_HOME") or home / ".config", "containers", "auth.json")
+    yield home / _LEGACY_FILE
+
+
+def _configs() -> Iterator[tuple[str, Callable[[], bytes]]]:
+    """Yield the name of each place that has logins, and a function that reads its JSON."""
+    if text := os.environ.get("DOCKER_AUTH_CONFIG"):  # Docker prefers it to its file.
+        yield "$DOCKER_AUTH_CONFIG", text.encode
+    for path in filter(os.path.exists, _config_files()):
+        yield str(path), path.read_bytes
 
 
 def _registries_files() -> list[Path]:
@@ -63,9 +92,13 @@ def own_logins(image: str) -> tuple[list[str], list[str]]:
     host = repository_of(image)[0]
     server = f"https://{HUB_ALIAS}/v1/" if host == HUB else host
     logins, problems = list[str](), list[str]()
-    for path in filter(os.path.exists, _config_files()):
+    for place, read in _configs():
         try:
-            config = orjson.loads(path.read_bytes().strip() or b"{}")
+            config = orjson.loads(read().strip() or b"{}")
+            if not isinstance(config, dict):
+                raise ValueError('expected a JSON object such as {"auths": {…}}')
+            if os.path.basename(place) == _LEGACY_FILE and "auths" not in config:
+                config = {"auths": config}
             helpers = config.get("credHelpers") or {}
             helper = helpers.get(server) or helpers.get(host) or config.get("credsStore")
             logins += logins_in_config(image, config)
@@ -73,8 +106,12 @@ def own_logins(image: str) -> tuple[list[str], list[str]]:
                 # Podman has its own name for Docker Hub.
                 is_podmans = server not in helpers and host in helpers
                 logins += _ask_helper(f"docker-credential-{helper}", host if is_podmans else server)
-        except (OSError, ValueError, AttributeError) as error:
-            problems.append(f"the login in {path} cannot be used: {error}")
+        except orjson.JSONDecodeError as error:
+            problems.append(f"{place} is not valid JSON, so its logins are not used: {error}")
+        except AttributeError:
+            problems.append(f"auths and credHelpers in {place} must be JSON objects")
+        except (OSError, ValueError) as error:
+            problems.append(f"the logins in {place} cannot be used: {error}")
     for program in _podman_helpers(problems):
         try:
             logins += _ask_helper(program, host)
@@ -86,7 +123,7 @@ def own_logins(image: str) -> tuple[list[str], list[str]]:
 def _ask_helper(program: str, server: str) -> list[str]:
     """Follow the protocol of docker-credential-helpers. Raises BadImage."""
     if "/" in program:
-        raise BadImage(f"{program!r} is no name of a credential helper")
+        raise BadImage(f"the credential helper {program!r} must be a name without a slash")
     try:
         output = tool_output([program, "get"], _HELPER_S, stdin=server.encode())
     except ToolFailed as error:
@@ -97,4 +134,4 @@ def _ask_helper(program: str, server: str) -> list[str]:
         answer = orjson.loads(output)
         user, secret = answer["Username"], answer["Secret"]
         return [f"{'' if user == _TOKEN_USER else user}:{secret}"] * bool(secret)
-    raise BadImage(f"{program} did not answer with Username and Secret")
+    raise BadImage(f"`{program} get` did not print Username and Secret as JSON; log in again")

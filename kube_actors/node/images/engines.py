@@ -13,8 +13,8 @@ import orjson
 from kube_actors.host import as_namespace_root, has_other_ids
 from kube_actors.node.images.archives import load_tar
 from kube_actors.node.images.errors import refusing
-from kube_actors.node.images.platforms import rank
-from kube_actors.node.images.progress import Meter
+from kube_actors.node.images.platforms import ARCHITECTURE, rank
+from kube_actors.node.images.progress import Meter, Transfer, metering
 from kube_actors.node.images.resolution import LocalImage, Origin
 from kube_actors.node.images.spellings import spellings
 from kube_actors.node.images.store import ImageStore
@@ -22,17 +22,24 @@ from kube_actors.node.images.unpacking import sha256_digest
 from kube_actors.node.images.user_tools import ToolFailed, run_tool, tool_output
 
 _ENGINES: Final = ("docker", "podman")
-_INSPECT_S, _SAVE_S = 30.0, 600.0
+ANSWER_S, _SAVE_S = 30.0, 600.0
 _ABSENT: Final = re.compile(r"no such (image|object)|image not known|failed to find image", re.I)
 _NO_NAMESPACE: Final = re.compile(
     r"new[ug]idmap|/(containers|libpod)\b.*(permission denied|operation not permitted)"
 )
 """Podman cannot make its user namespace, or takes itself for root in somebody else's."""
+_SETTINGS: Final = ("Entrypoint", "Cmd", "Env", "User", "WorkingDir", "Volumes", "StopSignal")
+"""The parts of an image's configuration that decide how its containers run."""
+
+
+def installed_engines() -> list[str]:
+    """Return those of the commands ``docker`` and ``podman`` that are on the PATH."""
+    return list(filter(shutil.which, _ENGINES))
 
 
 def has_engine() -> bool:
     """Check whether the command of Docker or Podman is installed."""
-    return any(map(shutil.which, _ENGINES))
+    return bool(installed_engines())
 
 
 @cache
@@ -43,25 +50,36 @@ def wake_podman() -> None:
     """
     if not has_other_ids():
         with suppress(ToolFailed):
-            tool_output(["podman", "unshare", "true"], _INSPECT_S)
+            tool_output(["podman", "unshare", "true"], ANSWER_S)
 
 
 def find_local(name: str, report: Callable[[str], None]) -> LocalImage | None:
     """Return the engines' image of this name, the newer of two. ``report`` errors and rivals."""
     found = []
-    for engine in filter(shutil.which, _ENGINES):
+    for engine in installed_engines():
         try:
-            found += _find_in(engine, name, report)
+            found += find_in(engine, name, report)
         except ToolFailed as error:
             report(str(error))
-        except (ValueError, LookupError, TypeError, AttributeError):
-            report(f"`{engine} image inspect` did not describe an image")
     newest = max(found, key=lambda image: image.changed_s, default=None)
     # Dates prove little: Podman notes none for a new tag, and reproducible builds have fixed ones.
     for other in found:
-        if newest and other.id != newest.id:
-            report(f"{other.engine} has another image of that name")
+        if newest and other.content != newest.content:
+            report(
+                f"{other.engine} has another image named {name}, which loses to the newer image "
+                f"in {newest.engine}; remove the image that you do not mean"
+            )
     return newest
+
+
+def find_in(engine: str, name: str, report: Callable[[str], None]) -> list[LocalImage]:
+    """Return one engine's image of this name, if it has any. Raises ToolFailed."""
+    try:
+        return _find_in(engine, name, report)
+    except ToolFailed:
+        raise
+    except (ValueError, LookupError, TypeError, AttributeError):
+        raise ToolFailed(f"`{engine} image inspect {name}` did not describe an image") from None
 
 
 def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[LocalImage]:
@@ -73,18 +91,18 @@ def _find_in(engine: str, name: str, report: Callable[[str], None]) -> list[Loca
         answers = _inspect(engine, spellings(name), wrapper)
     found = {
         reference: image._replace(wrapper=wrapper)
-        for reference, said in answers.items()
-        for image in _matching(engine, name, said, report)
+        for reference, description in answers.items()
+        for image in _matching(engine, name, description, report)
     }
     if len({image.id for image in found.values()}) < 2:
         return list(found.values())[:1]
     # Take the one that the engine would run, and tell of a local build that loses to it.
-    meant = [_id_in(said) for said in _inspect(engine, [name], wrapper).values()]
+    meant = [_id_in(description) for description in _inspect(engine, [name], wrapper).values()]
     builds = {each: image for each, image in found.items() if each.startswith("localhost/")}
     chosen = max((*builds.values(), *found.values()), key=lambda image: image.id in meant)
     for reference, image in builds.items():
         if image.id != chosen.id:
-            report(f"{engine} has another image as {reference}")
+            report(f"{engine} has another image as {reference}; write that name to run it")
     return [chosen]
 
 
@@ -102,31 +120,56 @@ def _inspect(engine: str, references: Sequence[str], wrapper: Sequence[str]) -> 
     for reference in references:
         try:
             command = [engine, "image", "inspect", "--", reference]
-            answers[reference] = orjson.loads(tool_output(command, _INSPECT_S, wrapper=wrapper))[0]
+            answers[reference] = orjson.loads(tool_output(command, ANSWER_S, wrapper=wrapper))[0]
         except ToolFailed as error:
             if not _ABSENT.search(str(error)):
                 raise
     return answers
 
 
-def _id_in(said: Mapping[str, Any]) -> str:
-    return sha256_digest("sha256:" + said["Id"].removeprefix("sha256:"))
+def _id_in(description: Mapping[str, Any]) -> str:
+    return sha256_digest("sha256:" + description["Id"].removeprefix("sha256:"))
 
 
 def _matching(
-    engine: str, name: str, said: Mapping[str, Any], report: Callable[[str], None]
+    engine: str, name: str, description: Mapping[str, Any], report: Callable[[str], None]
 ) -> list[LocalImage]:
     """Podman also answers with an image of another registry whose name ends alike."""
-    names = (*(said.get("RepoTags") or ()), *(said.get("RepoDigests") or ()))
+    names = (*(description.get("RepoTags") or ()), *(description.get("RepoDigests") or ()))
     # The image that Podman picks from a manifest list has no tag of its own.
-    if said.get("RepoTags") and not any(spellings(each)[0] in spellings(name) for each in names):
+    if description.get("RepoTags") and not any(
+        spellings(each)[0] in spellings(name) for each in names
+    ):
         return []
-    platform = {"os": said.get("Os") or "linux", "architecture": said.get("Architecture")}
+    platform = {
+        "os": description.get("Os") or "linux",
+        "architecture": description.get("Architecture"),
+    }
     if platform["architecture"] and rank(platform) is None:
-        report(f"{engine} has it only for {platform['os']}/{platform['architecture']}")
+        report(
+            f"{engine} has {name} only for {platform['os']}/{platform['architecture']}; "
+            f"build or pull it with --platform linux/{ARCHITECTURE}"
+        )
         return []
-    times = (said.get("Created"), (said.get("Metadata") or {}).get("LastTagTime"))
-    return [LocalImage(engine, _id_in(said), max(map(_seconds, times)), said.get("Size") or 0)]
+    times = (description.get("Created"), (description.get("Metadata") or {}).get("LastTagTime"))
+    changed_s, size_bytes = max(map(_seconds, times)), description.get("Size") or 0
+    content = _content(description)
+    return [LocalImage(engine, _id_in(description), changed_s, size_bytes, content=content)]
+
+
+def _content(description: Mapping[str, Any]) -> object:
+    """Return an image's layers and settings.
+
+    Its ID would not do: that is the digest of the index in Docker's containerd image store, and
+    of the configuration elsewhere.
+    """
+    layers = (description.get("RootFS") or {}).get("Layers")
+    settings = description.get("Config") or {}
+    return (
+        (layers, [settings.get(key) or None for key in _SETTINGS])
+        if layers
+        else _id_in(description)
+    )
 
 
 def _seconds(text: object) -> float:
@@ -137,14 +180,21 @@ def _seconds(text: object) -> float:
 
 def copy_local(store: ImageStore, name: str, image: LocalImage, meter: Meter) -> None:
     """Store an engine's image under ``name``. Raises BadImage."""
-    with refusing(), store.spool() as archive:
-
+    transfer = Transfer(name, "copy", image.engine)
+    with metering(transfer, meter) as report, refusing(), store.spool() as archive:
+        # Receiving the archive counts as the first half of the work, and unpacking as the second.
         def write(piece: bytes) -> None:
             archive.write(piece)
-            meter(archive.tell(), max(image.size_bytes, archive.tell()))
+            report(archive.tell() // 2, max(image.size_bytes, archive.tell()))
 
-        # By its ID, since a build may move the name meanwhile.
-        command = [image.engine, "save", image.id]
-        run_tool(command, _SAVE_S, write, wrapper=image.wrapper)
+        def unpacked(read_bytes: int) -> None:
+            report(min(size + read_bytes, 2 * size) // 2, size)
+
+        report(0, image.size_bytes)
+        # By its ID, since a build may move the name meanwhile. Docker's containerd image store
+        # refuses an ID without "sha256:".
+        run_tool([image.engine, "save", image.id], _SAVE_S, write, wrapper=image.wrapper)
+        size = archive.tell()
         archive.seek(0)
-        load_tar(store, archive, name, Origin("engine", is_private=True, engine_id=image.id))
+        origin = Origin("engine", is_private=True, engine_id=image.id)
+        load_tar(store, archive, name, origin, unpacked)

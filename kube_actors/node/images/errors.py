@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.client import HTTPException
 
+FETCH_AGAIN = "save or push the image again"
+"""The advice for damaged data."""
+
 
 class BadImage(ValueError):
     """The image is unavailable, invalid or does not match its digest; nothing was stored."""
@@ -17,8 +20,12 @@ def refusing() -> Iterator[None]:
     try:
         yield
     except (LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
-        raise BadImage(f"malformed image: {error!r}") from None
-    except (OSError, ValueError, EOFError, tarfile.TarError, zlib.error, HTTPException) as error:
+        raise BadImage(
+            f"the image's manifest or configuration is malformed ({error!r}); build the image again"
+        ) from None
+    except (EOFError, tarfile.TarError, zlib.error) as error:
+        raise BadImage(f"the image's data is damaged ({error}); {FETCH_AGAIN}") from None
+    except (OSError, ValueError, HTTPException) as error:
         raise BadImage(str(error)) from None
 
 

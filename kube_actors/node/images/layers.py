@@ -30,7 +30,11 @@ _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
 Owners = dict[Path, tuple[int, int, int]]
 """The UID, GID and mode of directories."""
-_TOO_MUCH = "the unpacked image exceeds the size or file count limit"
+_TOO_MUCH = (
+    "the unpacked image exceeds the size or file count limit (16 GiB, a million files, and a third "
+    "of what the image store's disk has left); shrink the image, or free that disk"
+)
+_REBUILD = "build the image with another tool"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
 """The maximum total of path components in the link targets followed to resolve one path."""
@@ -55,7 +59,9 @@ class _Reading:
 
     def read(self, size: int) -> bytes:
         if self._archived.tell() > self.end:
-            raise BadImage(f"a tar header is larger than {_HEADER_BYTES_MAX} bytes")
+            raise BadImage(
+                f"a tar header in a layer is larger than {_HEADER_BYTES_MAX} bytes; {_REBUILD}"
+            )
         return self._archived.read(size)
 
 
@@ -69,7 +75,9 @@ def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None
     with tarfile.open(fileobj=cast("IO[bytes]", reading), mode="r|") as archive:
         while member := archive.next():
             if len(member.pax_headers) > _FIELDS_MAX:
-                raise BadImage(f"a tar header has too many fields: {len(member.pax_headers)}")
+                raise BadImage(
+                    f"a tar header in a layer has more than {_FIELDS_MAX} fields; {_REBUILD}"
+                )
             archive.members.clear()
             reading.end = archive.offset + _HEADER_BYTES_MAX
             yield member, None if member.islnk() or member.issym() else archive.extractfile(member)
@@ -90,7 +98,9 @@ def within(root: Path, path: str) -> Path:
             target = os.readlink(here / part)
             links, steps = links + 1, steps + target.count("/") + 1
             if links > _LINKS_MAX or steps > _STEPS_MAX:
-                raise BadImage(f"{path}: too many levels of symbolic links")
+                raise BadImage(
+                    f"{path} in the image has too many levels of symbolic links; look for a loop"
+                )
             here, todo = root if target.startswith("/") else here, target.split("/") + todo
         else:
             here /= part

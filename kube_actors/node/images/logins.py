@@ -36,7 +36,7 @@ def logins_in_config(image: str, config: Mapping[str, Any]) -> tuple[str, ...]:
     for url, entry in (config.get("auths") or {}).items():
         with suppress(*_MALFORMED):
             token = _folded(entry).get("identitytoken")
-            entries.append((_key(url), f":{token}" if token else _login(_folded(entry))))
+            entries.append((_own_key(url), f":{token}" if token else _login(_folded(entry))))
     return _matching(image, entries)
 
 
@@ -71,6 +71,12 @@ def _key(url: str) -> str:
     host, _, path = url.removeprefix("https://").removeprefix("http://").partition("/")
     path = path[3:] if path.startswith(("v1/", "v2/")) else path
     return host.rpartition("@")[2] + (f"/{path}" if path else "")
+
+
+def _own_key(url: str) -> str:
+    """Reduce a key as Docker and Podman do: a URL stands for its whole host."""
+    key = _key(url).partition("/")[0] if "://" in url else _key(url)
+    return HUB_ALIAS if key == f"registry-1.{HUB}" else key
 
 
 def _login(entry: Mapping[str, Any]) -> str:

@@ -8,7 +8,7 @@ from typing import IO, Any
 
 import orjson
 
-from kube_actors.node.images.errors import BadImage
+from kube_actors.node.images.errors import FETCH_AGAIN, BadImage
 from kube_actors.node.images.platforms import ARCHITECTURE, rank
 from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.resolution import Origin
@@ -56,7 +56,10 @@ def take(
     if manifest.get("schemaVersion") == 1:
         raise BadImage("Docker schema 1 is not supported: push the image again with a current tool")
     if not _is_image(manifest):
-        raise BadImage(f"it is an artifact of type {manifest['config']['mediaType']}, not an image")
+        raise BadImage(
+            f"the name refers to an artifact of type {manifest['config']['mediaType']}, "
+            "not to a container image; check the name"
+        )
     layers = [partial(fetch, "blobs", digest_in(each)) for each in _layers(manifest)]
     config = read_document(fetch, "blobs", digest_in(manifest["config"]))
     sizes = [each.get("size") or 0 for each in _layers(manifest)]
@@ -84,7 +87,8 @@ def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:
     names = ("/".join(filter(None, map(e.get, ("os", "architecture", "variant")))) for e in offered)
     listed = ", ".join(sorted(set(names) - {"unknown/unknown"}))[:500]
     raise BadImage(
-        f"no image is available for linux/{ARCHITECTURE}" + (listed and f", only {listed}")
+        f"no image is available for linux/{ARCHITECTURE}{listed and f', only {listed}'}; "
+        f"build the image with --platform linux/{ARCHITECTURE}"
     )
 
 
@@ -111,7 +115,7 @@ def _layers(manifest: _Json) -> Iterator[_Json]:
     for each in manifest["layers"] or ():
         media_type = each.get("mediaType") or _LAYER_TYPES[0]
         if media_type.endswith("+encrypted"):
-            raise BadImage("its layers are encrypted, which is not supported")
+            raise BadImage("the image's layers are encrypted; push the image without encryption")
         if media_type.startswith(_LAYER_TYPES):
             yield each
 
@@ -130,8 +134,14 @@ def read_document(fetch: Fetch, kind: str, reference: str) -> bytes:
     with fetch(kind, reference) as source:
         data = source.read(_DOCUMENT_BYTES_MAX + 1)
     if len(data) > _DOCUMENT_BYTES_MAX:
-        raise BadImage(f"the document {reference} is larger than {_DOCUMENT_BYTES_MAX} bytes")
+        raise BadImage(
+            f"the manifest or configuration {reference} has over {_DOCUMENT_BYTES_MAX} bytes; "
+            "check that the name refers to a container image"
+        )
     found = _digest_of(data)
     if ":" in reference and found != reference:
-        raise BadImage(f"digest mismatch: expected {reference}, got {found}")
+        raise BadImage(
+            f"a manifest or configuration is damaged: expected {reference}, got {found}; "
+            f"{FETCH_AGAIN}"
+        )
     return data

@@ -1,6 +1,61 @@
-"""The progress of copying or pulling an image."""
+"""The progress of copying or pulling an image. The library prints none; commands observe it."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Literal, NamedTuple
 
 Meter = Callable[[int, int], None]
-"""Is told how many bytes of how many have arrived."""
+"""Is called with the bytes that are done, and their total."""
+
+
+class Transfer(NamedTuple):
+    """An image on its way into the store, from the engine or the registry named ``source``."""
+
+    image: str
+    kind: Literal["copy", "pull"]
+    source: str
+    done_bytes: int = 0
+    total_bytes: int = 0
+    state: Literal["running", "stored", "failed"] = "running"
+
+
+_observers: list[Callable[[Transfer], None]] = []
+
+
+@contextmanager
+def observing_transfers(observer: Callable[[Transfer], None]) -> Iterator[None]:
+    """During the block, tell ``observer`` of each step of this process's transfers.
+
+    It is called in the thread of the transfer. An image that is stored already has no transfer.
+    """
+    _observers.append(observer)
+    try:
+        yield
+    finally:
+        _observers.remove(observer)
+
+
+@contextmanager
+def metering(transfer: Transfer, meter: Meter | None) -> Iterator[Meter]:
+    """Yield a meter that reports to ``meter`` and the observers, who also learn of the end."""
+    latest: Transfer | None = None
+
+    def publish(step: Transfer) -> None:
+        for observer in tuple(_observers):
+            observer(step)
+
+    def report(done_bytes: int, total_bytes: int) -> None:
+        nonlocal latest
+        if meter:
+            meter(done_bytes, total_bytes)
+        latest = transfer._replace(done_bytes=done_bytes, total_bytes=total_bytes)
+        publish(latest)
+
+    try:
+        yield report
+    except BaseException:
+        if latest:
+            publish(latest._replace(state="failed"))
+        raise
+    if latest:
+        publish(latest._replace(state="stored"))

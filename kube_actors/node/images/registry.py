@@ -10,6 +10,7 @@ import io
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from http.client import BadStatusLine, HTTPException, HTTPResponse
 from typing import Any
 from urllib.parse import SplitResult, urlencode, urljoin, urlsplit
@@ -20,7 +21,7 @@ from kube_actors.node.images.catalogue import HUB, full_name, repository_of, spl
 from kube_actors.node.images.challenges import parse_challenges
 from kube_actors.node.images.errors import BadImage, refusing
 from kube_actors.node.images.manifests import MEDIA_TYPES, take
-from kube_actors.node.images.progress import Meter
+from kube_actors.node.images.progress import Meter, Transfer, metering
 from kube_actors.node.images.resolution import Origin
 from kube_actors.node.images.store import ImageStore
 from kube_actors.node.images.transport import Transport, Unreachable, basic, is_loopback
@@ -33,6 +34,7 @@ _RETRY_PAUSE_S = 0.05
 _RESUMES_MAX = 3
 """The maximum number of consecutive attempts to resume a download without progress."""
 _TOKEN_BYTES_MAX, _ERROR_BYTES_MAX = 1 << 20, 1 << 16
+_MISCONFIGURED = "check the registry's configuration, and that of any proxy"
 _Origin = tuple[str, str | None, int]
 
 
@@ -59,19 +61,32 @@ def pull(
     """
     reference = split_name(full_name(name))[1]
     transport, errors, origin = Transport(), [], Origin("registry", is_private)
-    with refusing():
+    transfer = Transfer(name, "pull", repository_of(name)[0])
+    with metering(transfer, meter) as report, refusing():
         for login in (*logins, ""):
             repository = _Repository(transport, name, login, given_up)
             try:
                 entry, known = store.lookup(name), store.manifest_digests(name)
                 if not known or repository.digest_of(reference) not in known:
-                    take(store, (name,), reference, repository.fetch, origin=origin, meter=meter)
+                    take(store, (name,), reference, repository.fetch, origin=origin, meter=report)
                 elif entry and entry.origin.source != "load":
                     store.amend(entry, origin)
                 return
             except _Rejected as error:
-                errors.append(str(error))
-    raise BadImage("; ".join(dict.fromkeys(errors)))
+                errors.append(error)
+        raise BadImage(_explain(errors, transfer.source))
+
+
+def _explain(errors: Sequence[_Rejected], host: str) -> str:
+    """Join the rejections of all logins, and add what to do about them."""
+    parts = list(dict.fromkeys(map(str, errors)))
+    statuses = {error.status for error in errors}
+    if statuses & {401, 403, 404}:
+        # Registries answer alike for a private repository and for one that does not exist.
+        parts.append(f"check the image's name and tag, and your login or pull secret for {host}")
+    elif 429 in statuses:
+        parts.append(f"wait, or log in to {host} for a higher rate limit")
+    return "; ".join(parts)
 
 
 def _origin(url: SplitResult) -> _Origin:
@@ -160,9 +175,12 @@ class _Repository:
                 )
             # Blobs are verified by digest, but only TLS protects the resolution of a tag.
             if kind == "manifests" and (url.scheme, following.scheme) == ("https", "http"):
-                raise BadImage(f"{self._name} redirects to {following.hostname} without TLS")
+                raise BadImage(
+                    f"{self._name} redirects a manifest to {following.hostname} without TLS; "
+                    "let the registry redirect to an https:// URL"
+                )
             url = following
-        raise BadImage(f"{self._name}: stopped after {_REDIRECTS_MAX} redirects")
+        raise BadImage(f"{self._name}: stopped after {_REDIRECTS_MAX} redirects; {_MISCONFIGURED}")
 
     def _authorized(self, method: str, url: SplitResult, headers: dict[str, str]) -> HTTPResponse:
         """Send one request; on a 401 challenge, get new authorization and retry once."""
@@ -202,37 +220,55 @@ class _Repository:
             retries += 1
             self._given_up.wait(_RETRY_PAUSE_S)
 
-    def _token(self, asker: SplitResult, challenge: Mapping[str, str], login: str) -> str:
+    def _token(self, registry: SplitResult, challenge: Mapping[str, str], login: str) -> str:
         realm = urlsplit(challenge.get("realm", ""))
         if not realm.hostname:
-            raise BadImage(f"{asker.hostname} asks for a token, but names no realm to get it from")
-        if realm.scheme not in (asker.scheme, "https"):
-            raise BadImage(f"the token service {realm.geturl()} does not use TLS")
+            raise BadImage(
+                f"{registry.hostname} asks for a token, but names no realm to get it from; "
+                f"{_MISCONFIGURED}"
+            )
+        if realm.scheme not in (registry.scheme, "https"):
+            raise BadImage(
+                f"the token service {realm.geturl()} does not use TLS, so it gets no login; "
+                "let the registry name an https:// realm"
+            )
         own_scope = f"repository:{self._path}:pull"
         scopes = dict.fromkeys(challenge.get("scope", "").split() or [own_scope])
         service = {"service": challenge["service"]} if "service" in challenge else {}
         query = urlencode([*service.items(), *(("scope", each) for each in scopes)])
         url = realm._replace(query=f"{realm.query}&{query}".lstrip("&"))
-        response = self._get_token(url, login)
-        if login and response.status in (400, 401, 403, 404, 405):
-            # Some token services take credentials only as an OAuth2 grant.
+        requests = [partial(self._get_token, url, login)]
+        if login:
+            form = {**service, "scope": " ".join(scopes), "client_id": "kube-actors"}
+            # An identity token has no user. A GET would get it an anonymous token at best.
+            position = 0 if login.startswith(":") else 1
+            requests.insert(position, partial(self._post_grant, realm, login, form))
+        response = requests[0]()
+        if response.status >= 300:
             rejection = _rejection(f"the token service of {self._name}", response)
-            user, _, secret = login.partition(":")
-            grant = {"grant_type": "password", "username": user, "password": secret}
-            grant = grant if user else {"grant_type": "refresh_token", "refresh_token": secret}
-            form = {**grant, **service, "scope": " ".join(scopes), "client_id": "kube-actors"}
-            content = {"Content-Type": "application/x-www-form-urlencoded"}
-            response = self._send("POST", realm, content, urlencode(form).encode())
-            if response.status >= 300:
+            # Some token services know only one of the two methods.
+            if not login or rejection.status not in (400, 401, 403, 404, 405):
+                raise rejection
+            if (response := requests[1]()).status >= 300:
                 response.close()
                 raise rejection
-        if response.status >= 300:
-            raise _rejection(f"the token service of {self._name}", response)
         with response, suppress(ValueError, AttributeError):
             issued = orjson.loads(response.read(_TOKEN_BYTES_MAX))
             if (token := issued.get("access_token") or issued.get("token")).isprintable():
                 return str(token)
-        raise BadImage(f"the token service of {self._name} did not answer with a token")
+        raise BadImage(
+            f"the token service of {self._name} did not answer with a token; {_MISCONFIGURED}"
+        )
+
+    def _post_grant(self, realm: SplitResult, login: str, form: Mapping[str, str]) -> HTTPResponse:
+        """Request a token with an OAuth2 grant."""
+        user, _, secret = login.partition(":")
+        if user:
+            grant = {"grant_type": "password", "username": user, "password": secret}
+        else:
+            grant = {"grant_type": "refresh_token", "refresh_token": secret}
+        content = {"Content-Type": "application/x-www-form-urlencoded"}
+        return self._send("POST", realm, content, urlencode({**grant, **form}).encode())
 
     def _get_token(self, realm: SplitResult, login: str) -> HTTPResponse:
         url = realm
@@ -243,7 +279,8 @@ class _Repository:
                 return response
             url = following
         raise BadImage(
-            f"the token service of {self._name}: stopped after {_REDIRECTS_MAX} redirects"
+            f"the token service of {self._name}: stopped after {_REDIRECTS_MAX} redirects; "
+            f"{_MISCONFIGURED}"
         )
 
 
@@ -283,7 +320,8 @@ class _Download(io.RawIOBase):
                 problem = str(error)
             self._disconnect()
         raise BadImage(
-            f"the download of {self._digest} broke after {self._offset} bytes: {problem}"
+            f"the download of {self._digest} broke after {self._offset} bytes: {problem}; "
+            "check the connection to the registry"
         )
 
     def _open(self) -> HTTPResponse:

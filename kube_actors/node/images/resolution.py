@@ -38,6 +38,7 @@ class LocalImage(NamedTuple):
     """An image of a container engine. ``changed_s`` is when it was built or got its tag.
 
     ``wrapper`` has the words before the engine's command with which it has answered.
+    ``content`` is equal for the same image in two engines, whose IDs may differ.
     """
 
     engine: str
@@ -45,6 +46,7 @@ class LocalImage(NamedTuple):
     changed_s: float
     size_bytes: int
     wrapper: Sequence[str] = ()
+    content: object = None
 
 
 class Step(Enum):

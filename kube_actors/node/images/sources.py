@@ -9,7 +9,7 @@ from attrs import evolve
 from kube_actors.node.images.catalogue import repository_of
 from kube_actors.node.images.docker_login import own_logins
 from kube_actors.node.images.engines import copy_local, find_local
-from kube_actors.node.images.errors import BadImage
+from kube_actors.node.images.errors import BadImage, is_disk_full
 from kube_actors.node.images.progress import Meter
 from kube_actors.node.images.registry import pull
 from kube_actors.node.images.resolution import LocalImage, Named, Step, resolve
@@ -30,6 +30,8 @@ class Fetch:
         self._given_up = given_up or threading.Event()
         self.problems: list[str] = []
         """Why an engine could not be used, or may mean another image."""
+        self.copy_failure = ""
+        """That one of the problems which says why an engine's image could not be copied."""
 
     @property
     def doubt(self) -> str:
@@ -39,10 +41,11 @@ class Fetch:
     def without_registry(self, policy: str = "Never") -> str:
         """Bring the store up to date with Docker and Podman. Raises BadImage.
 
-        Returns the image's origin, or "" if there is none or ``policy`` asks for a pull.
+        Returns the image's origin, or "" if there is none or ``policy`` asks for a pull. An image
+        that its engine cannot export counts as missing from that engine.
         """
         store, name = self._store, self._name
-        local = find_local(name, self._report)
+        local = None if self.copy_failure else find_local(name, self._report)
         while True:
             stored = store.lookup(name)
             step = resolve(stored, local, policy, is_sure=not self.problems)
@@ -50,14 +53,28 @@ class Fetch:
                 break
             store.amend(stored, None)
         if local and step is Step.COPY:
-            copy_local(store, name, local, self._copying)
-            return f"copied from {local.engine}"
+            if self._copy(local):
+                return f"copied from {local.engine}"
+            if stored and stored.origin.source == "engine":
+                store.amend(stored, None)  # This copy is of an earlier build.
+            return self.without_registry(policy)
         if stored is None or step is not Step.KEEP:
             return ""
         if stored.origin.source == "load":
             self._note_overridden(stored, local)
             return "from `images load`"
         return f"from {local.engine}, unchanged" if local else "from the image store"
+
+    def _copy(self, local: LocalImage) -> bool:
+        """Copy an engine's image, or note why that failed."""
+        try:
+            copy_local(self._store, self._name, local, self._copying)
+        except BadImage as error:
+            if self._given_up.is_set() or is_disk_full(str(error)):
+                raise  # A pull would fail too.
+            self.copy_failure = f"the copy from {local.engine} failed: {error}"
+            self._report(self.copy_failure)
+        return not self.copy_failure
 
     def _report(self, problem: str) -> None:
         if problem not in self.problems:
@@ -98,7 +115,7 @@ class Fetch:
         if origin := self.without_registry(policy):
             return origin
         if policy == "Never":
-            text = "no engine or store has it, and its pull policy is Never"
+            text = "no engine or image store can supply it, and its pull policy is Never"
             raise BadImage("; ".join((text, *self.problems)))
         try:
             return self.from_registry(logins)

@@ -50,12 +50,15 @@ class HeldImage:
 
 
 class ImageStore:
-    """The image store in $KUBE_ACTORS_IMAGES or the user's cache, created on first use."""
+    """The image store in ``directory``, $KUBE_ACTORS_IMAGES or the user's cache.
 
-    def __init__(self) -> None:
+    It is created on first use.
+    """
+
+    def __init__(self, directory: Path | None = None) -> None:
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
         chosen = os.environ.get("KUBE_ACTORS_IMAGES") or f"{cache}/kube-actors/images"
-        self.directory = Path(chosen).absolute()
+        self.directory = Path(directory or chosen).absolute()
         self._sizes: dict[str, int] = {}
 
     def names(self) -> dict[str, str]:

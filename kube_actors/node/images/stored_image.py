@@ -80,7 +80,10 @@ class StoredImage:
             others = [_id(each[2]) for each in groups if user[0] and user[0] in each[3].split(",")]
             return _id(user[2]), _id(group) if gid is None else gid, others
         except ValueError:
-            raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
+            raise BadImage(
+                f"the image has no user {self._user!r} in /etc/passwd and /etc/group; "
+                "add the user, or give USER as a number"
+            ) from None
 
     @property
     def user_name(self) -> str:

@@ -46,7 +46,10 @@ class Transport:
     ) -> HTTPResponse:
         """Send a request and return its response, for the caller to close. Raises BadImage."""
         if url.scheme not in ("http", "https") or not url.hostname:
-            raise BadImage(f"{url.scheme}://{url.hostname or ''} is not an HTTP or HTTPS URL")
+            raise BadImage(
+                f"the registry refers to {url.scheme}://{url.hostname or ''}, which is not an HTTP "
+                "or HTTPS URL; check the registry's configuration"
+            )
         host, proxy = _address(url), _proxy_for(url)
         target = (url.path or "/") + (f"?{url.query}" if url.query else "")
         sent = {"User-Agent": "kube-actors", "Connection": "close", **headers}
@@ -64,7 +67,10 @@ class Transport:
         except (OSError, HTTPException) as error:
             connection.close()
             through = f" through the proxy http://{_address(proxy)}" if proxy else ""
-            raise Unreachable(f"cannot reach {url.scheme}://{host}{through}: {error}") from error
+            problem = f"cannot reach {url.scheme}://{host}{through}: {error}"
+            if isinstance(error, ssl.SSLCertVerificationError):
+                problem += "; if the registry has a private CA, name its file in SSL_CERT_FILE"
+            raise Unreachable(problem) from error
         # The descriptor stays open until the response is closed too.
         socket.close()
         return response

@@ -17,7 +17,7 @@ from typing import IO, Any
 
 import orjson
 
-from kube_actors.node.images.errors import BadImage
+from kube_actors.node.images.errors import FETCH_AGAIN, BadImage
 from kube_actors.node.images.layers import Allowance, lay, unpack
 from kube_actors.node.images.stored_image import StoredImage, read_program
 from kube_actors.serialization import remove_tree
@@ -46,7 +46,8 @@ def unpack_image(
     digests = orjson.loads(config)["rootfs"].get("diff_ids") or ()
     if len(digests) != len(layers):
         raise BadImage(
-            f"the image has {len(layers)} layers, but its configuration lists {len(digests)}"
+            f"the image has {len(layers)} layers, but its configuration lists {len(digests)}; "
+            "build the image again"
         )
     (place / "root").mkdir(parents=True)
     (place / "root").chmod(0o755)
@@ -64,7 +65,9 @@ def unpack_image(
             ):
                 found = _inflate(source, plain, left.bytes, packed, partial(note, number))
                 if found != digest:
-                    raise BadImage(f"layer digest mismatch: got {found}, expected {digest}")
+                    raise BadImage(
+                        f"a layer is damaged: expected {digest}, got {found}; {FETCH_AGAIN}"
+                    )
                 plain.seek(0)
                 unpacked.mkdir(parents=True)
                 unpack(plain, unpacked, left)
@@ -75,7 +78,7 @@ def unpack_image(
 def sha256_digest(text: str) -> str:
     """Return ``text`` if it is a valid SHA-256 digest; otherwise raise BadImage."""
     if not re.fullmatch("sha256:[0-9a-f]{64}", text):
-        raise BadImage(f"{text[:80]!r} is not a SHA-256 digest")
+        raise BadImage(f"the image refers to {text[:80]!r}, but only SHA-256 digests are supported")
     return text
 
 
@@ -105,11 +108,13 @@ def inflating(packed: Any) -> Iterator[Any]:
                 "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
             )
         except ImportError:
-            raise BadImage("its layers need an extra: pip install 'kube-actors[zstd]'") from None
+            raise BadImage(
+                "the image is compressed with zstd: pip install 'kube-actors[zstd]'"
+            ) from None
         try:
             yield zstd.ZstdFile(packed)
         except zstd.ZstdError as error:
-            raise BadImage(str(error)) from None
+            raise BadImage(f"the image's zstd data is damaged ({error}); {FETCH_AGAIN}") from None
     else:
         yield gzip.GzipFile(fileobj=packed) if magic[:1] == b"\x1f" else packed
 
@@ -128,6 +133,8 @@ def _inflate(
         with suppress(OSError):  # Not every stream knows its position.
             note(packed.tell())
         if plain.tell() > bytes_max:
-            limit = "the limit, or a third of the free space of the image store's disk"
-            raise BadImage(f"a layer unpacks to more than {bytes_max} bytes, which is {limit}")
+            raise BadImage(
+                f"a layer unpacks to more than {bytes_max} bytes, but an image may take at most "
+                "16 GiB, and a third of the free space of the image store's disk"
+            )
     return f"sha256:{digest.hexdigest()}"

@@ -29,14 +29,14 @@ def run_tool(
     ``wrapper`` has the words before its command.
     """
     if not shutil.which(argv[0]):
-        raise ToolFailed(f"{argv[0]} is not on the PATH")
+        raise ToolFailed(f"{argv[0]} is not on the PATH; install it")
     with real_time_only(), tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as errors:
         given.write(stdin)
         given.seek(0)
-        heard, told = os.pipe()
-        with open(heard, "rb", buffering=0) as output:
-            with open(told, "wb"):
-                streams = given.fileno(), told, errors.fileno()
+        read_end, write_end = os.pipe()
+        with open(read_end, "rb", buffering=0) as output:
+            with open(write_end, "wb"):
+                streams = given.fileno(), write_end, errors.fileno()
                 child = start_outside([*wrapper, *argv], os.environ, streams)
             with child:
                 try:
@@ -46,7 +46,7 @@ def run_tool(
                     raise
                 if last is None:
                     child.kill()
-                    raise ToolFailed(f"{argv[0]} did not answer within {silence_s:.0f} s")
+                    raise ToolFailed(f"`{' '.join(argv)}` did not answer within {silence_s:.0f} s")
                 if child.wait():
                     errors.seek(0)
                     # A credential helper prints its error on stdout.

@@ -54,6 +54,9 @@ class Server(ThreadingHTTPServer):
 
 
 class _Request(BaseHTTPRequestHandler):
+    # Answer a TLS handshake with a status line, by which containerd recognizes plain HTTP.
+    default_request_version = "HTTP/1.0"
+
     def do_GET(self) -> None:
         self.body = self.rfile.read(int(self.headers["content-length"] or 0)).decode()
         self.server.requests.append(self)

@@ -76,9 +76,9 @@ def test_the_directory_of_skopeo_is_loaded_under_a_given_name(store, tmp_path):
     ("data", "problem"),
     [
         (b"", "empty"),
-        (b"Error: no such image", "no tar archive"),
+        (b"Error: no such image", "not a tar archive"),
         (LAYER, "not `docker export`"),
-        (tar(("manifest.json", listing("c.json", "l.tar"))), "c.json is missing"),
+        (tar(("manifest.json", listing("c.json", "l.tar"))), "archive lacks c.json"),
         (lzma.compress(tar(*OCI.items()))[:-40] + bytes(40), "standard input: "),
     ],
     ids=range(5),

@@ -110,6 +110,13 @@ def test_a_token_service_may_want_an_oauth2_grant(store, serve, content):
     assert pulled(store, serve(handle).host, LOGIN) == b"a"
 
 
+def test_an_identity_token_is_sent_by_get_only_if_post_is_refused(store, serve, content):
+    registry = with_token("t", content.respond)
+    server = serve(lambda r: (404, {}, b"") if r.command == "POST" else registry(r))
+    assert pulled(store, server.host, ":identity") == b"a"
+    assert [each.command for each in server.requests if "token" in each.path] == ["POST", "GET"]
+
+
 def test_the_next_login_is_tried_when_a_registry_hides_a_repository(store, serve, content):
     def handle(request):
         if (shown := request.headers["authorization"]) is None:

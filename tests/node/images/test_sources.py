@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import shutil
+import threading
 from contextlib import ExitStack, closing
 from types import SimpleNamespace
 
@@ -14,8 +15,18 @@ from click.testing import CliRunner
 
 from kube_actors import Cluster
 from kube_actors.cli import main
+from kube_actors.cli.image_notices import TransferLines
 from kube_actors.cli.pod_programs import fetch_images
-from kube_actors.node.images import ARCHITECTURE, BadImage, Catalogue, Fetch, ImagePolicy, load
+from kube_actors.node.images import (
+    ARCHITECTURE,
+    BadImage,
+    Catalogue,
+    Fetch,
+    ImagePolicy,
+    Transfer,
+    load,
+    observing_transfers,
+)
 from kube_actors.node.images.docker_login import own_logins
 from kube_actors.node.runtimes import ImageSpec, ImageState, SandboxState
 from kube_actors.node.runtimes.process.pod import ProcessPod
@@ -30,6 +41,8 @@ echo "$1" >> "$0.calls"
 echo "Error: No such image: $4" >&2
 exit 1
 """
+"""A Docker or Podman for the decisions among sources. test_docker_engine.py has the real ones."""
+ADVICE = f"build or pull it with --platform linux/{ARCHITECTURE}"
 
 
 @pytest.fixture(autouse=True)
@@ -38,6 +51,7 @@ def home(tmp_path, monkeypatch):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.delenv("CONTAINERS_REGISTRIES_CONF", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path))
     return tmp_path
 
@@ -81,7 +95,7 @@ def test_of_two_engines_the_one_with_the_newer_image_wins(store, home, year, eng
     ("said", "problems"),
     [
         ({"tag": "quay.example/other/shop:dev"}, []),
-        ({"Architecture": "s390x"}, ["podman has it only for linux/s390x"]),
+        ({"Architecture": "s390x"}, [f"podman has shop:dev only for linux/s390x; {ADVICE}"]),
     ],
 )
 def test_another_image_of_an_engine_is_not_taken(store, home, said, problems):
@@ -143,6 +157,9 @@ esac
         ("nginx", {"auths": {HUB: {"auth": base64.b64encode(b"a:b:c").decode()}}}, ["a:b:c"]),
         ("r.example/x", {"auths": {HUB: {"username": "a", "password": "b"}}}, []),
         ("r.example/x", {"auths": {"r.example": {"auth": "MDo=", "identitytoken": "t"}}}, [":t"]),
+        ("r.example/x", {"auths": {"https://r.example/api/": {"auth": "YTpi"}}}, ["a:b"]),
+        ("r.example/x", {"auths": {"r.example/team": {"auth": "YTpi"}}}, []),
+        ("nginx", {"auths": {"registry-1.docker.io": {"auth": "YTpi"}}}, ["a:b"]),
         ("nginx", {"auths": {HUB: {}}, "credsStore": "all"}, [f"all:{HUB}"]),
         (
             "r.example/x",
@@ -160,6 +177,39 @@ def test_logins_are_found_as_docker_finds_them(home, path, image, config, logins
         program(home / f"docker-credential-{name}", HELPER)
     configure(home, path, **config)
     assert own_logins(image) == (logins, [])
+
+
+def auths(key, login):
+    return {key: {"auth": base64.b64encode(login.encode()).decode()}}
+
+
+def test_docker_auth_config_is_tried_before_the_files(home, monkeypatch):
+    configure(home, auths=auths("r.example", "file:1"))
+    configure(home, ".dockercfg", **auths("r.example", "legacy:1"))
+    monkeypatch.setenv("DOCKER_AUTH_CONFIG", json.dumps({"auths": auths("r.example", "env:1")}))
+    assert own_logins("r.example/x") == (["env:1", "file:1", "legacy:1"], [])
+
+
+@pytest.mark.parametrize("text", ["secret", '"secret"', '["secret"]', '{"auths": ["secret"]}'])
+def test_a_bad_docker_auth_config_is_named_but_not_shown(home, monkeypatch, text):
+    configure(home, auths=auths("r.example", "file:1"))
+    monkeypatch.setenv("DOCKER_AUTH_CONFIG", text)
+    logins, (problem,) = own_logins("r.example/x")
+    assert logins == ["file:1"]
+    assert "$DOCKER_AUTH_CONFIG" in problem
+    assert "secret" not in problem
+
+
+@pytest.mark.linux("Podman's runtime directory")
+@pytest.mark.parametrize("prefix", ["podman-run", "storage-run", "containers-user"])
+def test_a_login_in_tmp_counts_only_in_a_directory_of_the_user(home, monkeypatch, prefix):
+    uid = os.getuid()
+    configure(home, f"{prefix}-{uid}/containers/auth.json", auths=auths("r.example", "ann:1"))
+    assert own_logins("r.example/x") == (["ann:1"], [])
+    configure(home, f"{prefix}-{uid + 1}/containers/auth.json", auths=auths("r.example", "bob:1"))
+    monkeypatch.setattr(os, "getuid", lambda: uid + 1)
+    monkeypatch.setattr(os, "geteuid", lambda: uid + 1)
+    assert own_logins("r.example/x") == ([], [])
 
 
 @pytest.mark.parametrize(("text", "problem"), [("{", "line 1"), ('{"credsStore": "gone"}', "PATH")])
@@ -338,6 +388,58 @@ def test_a_copy_goes_with_the_engines_image(store, home, serve):
     assert fetched(store, name)[1] == b"published"
 
 
+@pytest.mark.parametrize("archive", [b"", b"Error", tar(("manifest.json", b'[{"Config": "c"}]'))])
+def test_a_failed_copy_leads_to_the_registry_and_never_to_an_earlier_build(
+    store, home, serve, archive
+):
+    (content := Content()).image(b"published")
+    server = serve(content.respond)
+    name = f"{server.host}/app:1"
+    build(home, "docker", b"earlier", name)
+    assert fetched(store, name)[1] == b"earlier"
+    build(home, "docker", b"latest", name)
+    (home / "docker.tar").write_bytes(archive)
+    with pytest.raises(BadImage, match="pull policy is Never; the copy from docker failed"):
+        Fetch(store, name).from_anywhere("Never")
+    assert server.requests == []
+    assert fetched(store, name) == (f"pulled from {server.host}", b"published")
+
+
+def test_a_cancelled_copy_does_not_lead_to_the_registry(store, home):
+    build(home, "docker", b"1")
+    (given_up := threading.Event()).set()
+    with pytest.raises(BadImage, match=r"^the copy was cancelled$"):
+        Fetch(store, "shop:dev", given_up).without_registry()
+
+
+def test_only_a_transfer_that_moves_layers_is_announced(store, home, serve, capsys):
+    (content := Content()).image(b"published")
+    host = serve(content.respond).host
+    build(home, "docker", b"1", Size=2 * 10**6)
+    lines = []
+    with observing_transfers(TransferLines(lines.append)):
+        for name in ("shop:dev", "shop:dev", f"{host}/app:1", f"{host}/app:1"):
+            fetched(store, name, is_moving=True)
+    build(home, "docker", b"2")
+    fetched(store)
+    assert lines == [
+        "image shop:dev: copying 2 MB from docker",
+        "image shop:dev: copied from docker",
+        f"image {host}/app:1: pulling 1 MB from {host}",
+        f"image {host}/app:1: pulled from {host}",
+    ]
+    assert capsys.readouterr() == ("", "")
+
+
+def test_a_large_transfer_gets_a_line_for_each_tenth():
+    lines = []
+    show = TransferLines(lines.append)
+    for megabytes in range(350):
+        show(Transfer("big", "copy", "docker", megabytes * 10**6, 10**9))
+    show(Transfer("big", "copy", "docker", state="failed"))
+    assert lines[1:] == [f"image big: {done} of 1000 MB" for done in (100, 200, 300)]
+
+
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("gone", ["docker.json", "docker"])
@@ -362,7 +464,11 @@ async def test_a_node_does_not_run_a_copy_of_what_no_engine_has(store, home, gon
     ("name", "text", "doubt"),
     [
         ("shop:dev", b"tagged", ""),
-        ("docker.io/library/shop:dev", b"pulled", "podman has another image as localhost/shop:dev"),
+        (
+            "docker.io/library/shop:dev",
+            b"pulled",
+            "podman has another image as localhost/shop:dev; write that name to run it",
+        ),
     ],
 )
 def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, text, doubt):
@@ -372,7 +478,7 @@ def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, 
         home / "podman",
         f"""#!/bin/sh
         case $2$4 in
-          *docker.io/*|{digest(b"pulled")[7:]}) exec {home}/pulled "$@";;
+          *docker.io/*|{digest(b"pulled")}) exec {home}/pulled "$@";;
           *localhost/library/*) echo image not known; exit 1;;
         esac
         exec {home}/tagged "$@"
@@ -386,8 +492,9 @@ def test_of_two_spellings_the_one_that_podman_would_run_wins(store, home, name, 
 def test_engines_that_disagree_are_a_doubt(store, home):
     build(home, "docker", b"1", year=2021)
     build(home, "podman", b"2", "localhost/shop:dev")
-    doubts = fetch_images([pod_with("shop:dev")], {}).doubts
-    assert doubts == (("shop:dev", "podman has another image of that name"),)
+    ((name, doubt),) = fetch_images([pod_with("shop:dev")], {}).doubts
+    assert name == "shop:dev"
+    assert doubt.startswith("podman has another image named shop:dev, which loses")
 
 
 @pytest.mark.parametrize("others", [[], ["Always"], ["IfNotPresent"]])

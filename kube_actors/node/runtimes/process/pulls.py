@@ -168,7 +168,8 @@ class Pulls:
             return
         fetch = Fetch(self._store, name, given_up)
         if logins is None:
-            fetch.without_registry()
+            if not fetch.without_registry() and fetch.copy_failure:
+                _warn(f"only its registry can supply the image {name}: {fetch.copy_failure}")
         elif not fetch.without_registry("Always"):
             fetch.from_registry(logins)
         if fetch.doubt:
