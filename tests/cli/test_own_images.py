@@ -187,7 +187,7 @@ def test_a_chart_is_tested_with_its_images_from_podman_and_from_a_private_regist
 )
 def test_the_login_is_found_where_podman_login_has_put_it(home, before):
     script = f"""
-    export DOCKER_CONFIG=/nonexistent KUBE_ACTORS_IMAGES=$(mktemp -d -p .cache)
+    export HOME=$(mktemp -d -p "$PWD/.cache") STORAGE_DRIVER=vfs
     {before}
     podman login --tls-verify=false --username ann --password made-up {REGISTRY}
     unshare --map-root-user python -c '{PULL}'
