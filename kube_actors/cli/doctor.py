@@ -12,6 +12,7 @@ def doctor() -> None:
     It also asks Docker and Podman, and copies an image from each into a temporary directory.
     Simulated pods, virtual time and the lab need none of it. The exit code is 0 either way.
     """
+    from kube_actors.host import runs_processes
     from kube_actors.host.features import FEATURES
     from kube_actors.node.images import check_engines
 
@@ -20,7 +21,7 @@ def doctor() -> None:
             _print_lack(feature.name, lack.reason, feature.cost, lack.remedy)
         else:
             echo(f"yes  {feature.name}")
-    for check in check_engines():
+    for check in check_engines() if runs_processes() else ():  # Only Linux runs images.
         if check.works is False:
             _print_lack(check.subject, check.detail, check.cost, check.remedy)
         else:

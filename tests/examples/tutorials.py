@@ -80,26 +80,28 @@ def _uses_docker(block: Block) -> bool:
     return any(command.startswith("docker ") for command, _ in block.commands)
 
 
-@contextmanager
-def _engine_with_images(commands: str) -> Iterator[Engine]:
-    with docker_engine("containerd", has_registry=True) as engine:
-        if "examples/orders" in commands:
-            publish_python(engine, ROOT / "examples/orders/requirements.txt")
-            import_databases(engine)
-        else:
-            publish_python(engine, Path(os.devnull))
-        yield engine
+def _start_engine(stack: ExitStack) -> Engine | None:
+    """Start a Docker Engine that has the tutorials' public images, if this machine can."""
+    if os.geteuid() or not find_program("dockerd"):
+        reason = "skipped the Docker commands, which need root and `make programs`"
+        assert os.environ.get("CI") != "true", reason
+        print(reason)
+        return None
+    engine = stack.enter_context(docker_engine("containerd", has_registry=True))
+    publish_python(engine, ROOT / "examples/orders/requirements.txt")
+    import_databases(engine)
+    return engine
 
 
-def follow_page(blocks: list[Block], env: Path) -> None:
+def follow_page(blocks: list[Block], env: Path, engine: Engine | None) -> None:
     """Run a page's commands in order, and each of its Python files that no command names."""
     commands = " ".join(command for block in blocks for command, _ in block.commands)
     with ExitStack() as stack:
         stack.enter_context(undoing_installs(env))
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         terminal = stack.enter_context(closing(InstalledTerminal(directory, blocks, env)))
-        if any(map(_uses_docker, blocks)):
-            terminal.use_docker(stack.enter_context(_engine_with_images(commands)))
+        if engine and any(map(_uses_docker, blocks)):
+            terminal.use_docker(engine)
         for block in blocks:
             terminal.follow(block)
             if block.language == "python" and block.file and block.file not in commands:
@@ -112,17 +114,19 @@ def main() -> None:
     parser.add_argument("env", type=Path, help="the virtual environment")
     parser.add_argument("pages", nargs="*", default=TUTORIALS)
     arguments = parser.parse_args()
-    for page in arguments.pages:
-        began = time.monotonic()
-        blocks = [block for block in read_blocks() if block.page == page and block.runs]
-        assert blocks, f"{page} has nothing to run"
-        if any(map(_uses_docker, blocks)) and (os.geteuid() or not find_program("dockerd")):
-            reason = f"{page}: skipped the Docker commands, which need root and `make programs`"
-            assert os.environ.get("CI") != "true", reason
-            print(reason)
-            blocks = [block for block in blocks if not _uses_docker(block)]
-        follow_page(blocks, arguments.env)
-        print(f"{page}: passed in {time.monotonic() - began:.0f} s", flush=True)
+    runnable = [block for block in read_blocks() if block.page in arguments.pages and block.runs]
+    with ExitStack() as stack:
+        engine = _start_engine(stack) if any(map(_uses_docker, runnable)) else None
+        for page in arguments.pages:
+            began = time.monotonic()
+            blocks = [
+                each
+                for each in runnable
+                if each.page == page and (engine or not _uses_docker(each))
+            ]
+            assert blocks, f"{page} has nothing to run"
+            follow_page(blocks, arguments.env, engine)
+            print(f"{page}: passed in {time.monotonic() - began:.0f} s", flush=True)
 
 
 if __name__ == "__main__":

@@ -137,9 +137,8 @@ def _matching(
     """Podman also answers with an image of another registry whose name ends alike."""
     names = (*(description.get("RepoTags") or ()), *(description.get("RepoDigests") or ()))
     # The image that Podman picks from a manifest list has no tag of its own.
-    if description.get("RepoTags") and not any(
-        spellings(each)[0] in spellings(name) for each in names
-    ):
+    has_name = any(spellings(each)[0] in spellings(name) for each in names)
+    if description.get("RepoTags") and not has_name:
         return []
     platform = {
         "os": description.get("Os") or "linux",
@@ -163,13 +162,10 @@ def _content(description: Mapping[str, Any]) -> object:
     Its ID would not do: that is the digest of the index in Docker's containerd image store, and
     of the configuration elsewhere.
     """
-    layers = (description.get("RootFS") or {}).get("Layers")
+    if not (layers := (description.get("RootFS") or {}).get("Layers")):
+        return _id_in(description)
     settings = description.get("Config") or {}
-    return (
-        (layers, [settings.get(key) or None for key in _SETTINGS])
-        if layers
-        else _id_in(description)
-    )
+    return layers, [settings.get(key) or None for key in _SETTINGS]
 
 
 def _seconds(text: object) -> float:

@@ -31,7 +31,7 @@ class Fetch:
         self.problems: list[str] = []
         """Why an engine could not be used, or may mean another image."""
         self.copy_failure = ""
-        """That one of the problems which says why an engine's image could not be copied."""
+        """Why an engine's image could not be copied, or "". It is among the problems too."""
 
     @property
     def doubt(self) -> str:
