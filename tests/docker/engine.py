@@ -172,7 +172,8 @@ def docker_engine(store: str = "containerd", *, has_registry: bool = False) -> I
         while not _answers(directory):
             assert process.poll() is None, log.read_text()
             assert time.monotonic() < deadline, log.read_text()
-            time.sleep(0.05)
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(0.05)
         engine = Engine(directory, store, _children(process)[0])
         engine.install_plugins(directory / "client")
         yield engine
