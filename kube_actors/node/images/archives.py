@@ -166,5 +166,7 @@ def _names(given: Sequence[str]) -> list[str]:
             "the image has no name that a pod could refer to; name it, as in --name app:1"
         )
     for wrong in filterfalse(spelling.is_image, given):
-        raise BadImage(f"{wrong[:200]!r} is not a valid image name; give one as in --name app:1")
+        raise BadImage(
+            f"{wrong[:200]!r} is not a valid image reference; write it as in --name app:1"
+        )
     return list(map(full_name, given))

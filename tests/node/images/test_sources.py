@@ -405,6 +405,24 @@ def test_a_failed_copy_leads_to_the_registry_and_never_to_an_earlier_build(
     assert fetched(store, name) == (f"pulled from {server.host}", b"published")
 
 
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_a_node_warns_of_a_failed_copy_and_leaves_the_image_to_the_pull_policy(store, home):
+    build(home, "docker", b"1")
+    (home / "docker.tar").unlink()
+    pulls, done = Pulls(Catalogue(), ImagePolicy(is_local=True), by_default=True), anyio.Event()
+    status = SimpleNamespace(state=SandboxState.READY)
+    pod = ProcessPod(SimpleNamespace(pod_uid="1"), status, None, "runc", home)
+    pulls.status(pod, ImageSpec("shop:dev"))
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(pulls.run, lambda uid: done.set(), float)
+        with pytest.warns(RuntimeWarning, match="only its registry .* the copy from docker failed"):
+            await done.wait()
+        tasks.cancel_scope.cancel()
+    assert pulls.status(pod, ImageSpec("shop:dev")).state is ImageState.ABSENT
+    pod.release()
+
+
 def test_a_cancelled_copy_does_not_lead_to_the_registry(store, home):
     build(home, "docker", b"1")
     (given_up := threading.Event()).set()
