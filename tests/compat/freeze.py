@@ -94,6 +94,26 @@ read: {url: http://web/orders/$VALUE, occurrences: 2}
 settle: 1m
 watch: 5s
 """
+CLIENT_FILE = """
+SETTLE = "30s"
+WATCH = 5
+
+def connect():
+    global rows
+    rows = []
+
+def setup():
+    rows.append("table")
+
+async def write(value):
+    rows.append(value.encode())
+
+def read():
+    yield from rows
+
+def read_member(address):
+    return [address, *rows]
+"""
 RECORDED_CLIENT = """
 set -e
 echo '{"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "shop"}}' |
@@ -129,6 +149,18 @@ async def fill(out):
         (out / "bytes.snapshot").write_bytes(await cluster.snapshot())
         save = ["store", "snapshot", "save", "saved.snapshot", *access]
         await anyio.to_thread.run_sync(cli, out, *save)
+
+
+async def fill_restarted(out):
+    """Write snapshots whose sessions list the members' earlier runs. The second may be behind."""
+    with tempfile.TemporaryDirectory() as directory:
+        for run in range(3):
+            async with Cluster(3, 0, runtime="simulated", data_dir=directory) as cluster:
+                await cluster.client.apply(
+                    {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"run-{run}"}}
+                )
+                (out / "restarted.snapshot").write_bytes(await cluster.snapshot())
+        cli(out, "store", "snapshot", "save", "behind.snapshot", "--data-dir", directory)
 
 
 def simulate(out):
@@ -178,6 +210,7 @@ def write_files(out):
     (out / "cluster.yaml").write_text(CLUSTER_FILE)
     (out / "experiment.yaml").write_text(EXPERIMENT_FILE)
     (out / "requests.yaml").write_text(REQUESTS_FILE)
+    (out / "client.py").write_text(CLIENT_FILE)
 
 
 def write_operator_files(out):
@@ -219,6 +252,7 @@ def main(commit):
     with tempfile.TemporaryDirectory() as directory:
         out = Path(directory)
         anyio.run(fill, out)
+        anyio.run(fill_restarted, out)
         simulate(out)
         cli(out, "pki", "init", "pki")
         cli(out, "pki", "issue", "pki", "m1", "--days", "3650")

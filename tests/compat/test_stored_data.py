@@ -13,6 +13,8 @@ from kube_actors import Cluster
 from kube_actors.cli import main
 from kube_actors.cluster.processes import PkiDirectory
 from kube_actors.simulation import FaultSchedule, Recording, find_scenario
+from kube_actors.store.backup import decode_saved
+from tests.compat.conftest import since
 
 pytestmark = pytest.mark.anyio
 
@@ -119,6 +121,17 @@ async def test_a_data_directory_keeps_its_objects_and_keys_and_opens_a_second_ti
     async with opened(stored, "data") as cluster:
         names = [each["metadata"]["name"] for each in (await cluster.client.list("ns"))["items"]]
     assert {"shop", "later"} <= set(names)
+
+
+@pytest.mark.parametrize("read_only", since("ed526687"), indirect=True)
+@pytest.mark.parametrize("name", ["restarted.snapshot", "behind.snapshot"])
+async def test_a_snapshot_keeps_the_members_earlier_runs_and_their_writes(read_only, name):
+    saved = decode_saved((read_only / name).read_bytes())
+    assert saved.may_be_behind == (name == "behind.snapshot")
+    assert any(len(set(runs.ids) - {0}) > 1 for runs in saved.state.lineage)
+    async with opened(read_only, name, masters=1) as cluster:
+        maps = await cluster.client.items("configmaps", "default")
+    assert {"run-0", "run-1", "run-2"} <= {each["metadata"]["name"] for each in maps}
 
 
 def test_a_pki_directory_serves_its_processes_and_issues_more(pki):

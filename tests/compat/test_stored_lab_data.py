@@ -8,10 +8,12 @@ import yaml
 from click.testing import CliRunner
 
 from kube_actors import Cluster, Timings
+from kube_actors.chaos import read_client
 from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.cli import main
 from kube_actors.faults import Schedule
 from kube_actors.lab import LabError, compare
+from tests.chaos.test_client_file import copy_of
 from tests.compat import lab_samples
 from tests.compat.conftest import since, unpack
 
@@ -89,7 +91,8 @@ def test_a_trace_replays_to_its_violation(stored):
 @pytest.fixture(scope="module", params=since("ebf3a89b"))
 def texts(request, tmp_path_factory):
     """The files that users write, without the 200 MB of preallocated logs."""
-    return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"), (".yaml", ".schedule"))
+    suffixes = (".yaml", ".schedule", ".py")
+    return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"), suffixes)
 
 
 @pytest.mark.system
@@ -126,3 +129,16 @@ def test_a_requests_file_keeps_its_meaning(texts):
     assert (read.method, str(read.target)) == ("GET", "default/web:80/orders/$VALUE")
     assert (list(requests.acknowledgements), requests.occurrences) == ([303], 2)
     assert (requests.settle_s, requests.watch_s) == (60, 5)
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.parametrize("texts", since("ed526687"), indirect=True)
+async def test_a_client_file_keeps_its_settings_and_its_functions(texts):
+    file = read_client(texts / "client.py")
+    assert (file.settle_s, file.watch_s) == (30, 5)
+    async with copy_of(file) as copy:
+        assert await copy.call("setup", None, 60) == {}
+        assert await copy.call("write", "a", 60) == {}
+        assert await copy.call("read", None, 60) == {"values": ["table", "a"]}
+        assert await copy.call("read_member", "pod", 60) == {"values": ["pod", "table", "a"]}
