@@ -1,5 +1,7 @@
 """The ``--kubeconfig`` and ``--context`` options, and the kubeconfig's default directory."""
 
+import os
+import shlex
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -43,3 +45,17 @@ def kubeconfig_option(command: Any) -> Any:
         return command(*args, kubeconfig=Kubeconfig(kubeconfig, context), **kwargs)
 
     return with_kubeconfig
+
+
+def kubeconfig_advice(kubeconfig: Path) -> str:
+    """Return the line that leads a shell's clients to a file: for sh, or Windows' PowerShell."""
+    path = os.path.abspath(kubeconfig)
+    if os.pathsep in path:
+        return (
+            f"pass --kubeconfig {shlex.quote(path)} to each client: "
+            f"$KUBECONFIG would split this path at {os.pathsep!r}"
+        )
+    if os.name == "nt":
+        quoted = path.replace("'", "''")
+        return f"$env:KUBECONFIG = '{quoted}'"
+    return f"export KUBECONFIG={shlex.quote(path)}"

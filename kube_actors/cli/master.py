@@ -1,12 +1,12 @@
 """``kube-actors master``: one master of a cluster whose processes find each other over TCP."""
 
-import shlex
 from pathlib import Path
 from typing import Any
 
 import anyio
 import click
 
+from kube_actors.cli.default_directory import kubeconfig_advice
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.etcd import listen_of, serve_master
 from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_with_notices
@@ -83,11 +83,11 @@ def run_master_process(*, backend: str, **given: Any) -> None:
 
     async def serve(master: MasterProcess) -> None:
         await wait_with_notices(master.ready, master.missing)
-        path = write_kubeconfig(kubeconfig, master.kubeconfig)
+        path = write_kubeconfig(kubeconfig, master.kubeconfig, is_default=not given["kubeconfig"])
         echo(
             f"{options.name} (master/{master.number} of {master.masters}) is ready at {master.url}"
         )
-        echo(f"  export KUBECONFIG={shlex.quote(str(path.absolute()))}")
+        echo(f"  {kubeconfig_advice(path)}")
         if given["dashboard"]:
             async with serve_dashboard(master.dashboard) as line:
                 echo(f"  {line}")

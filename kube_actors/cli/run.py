@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import anyio
+import click
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
@@ -21,19 +22,14 @@ from kube_actors.cli.errors import as_failure
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import receive_signals
 from kube_actors.cli.store_verdict import judging_store, wait_for_store
-from kube_actors.cluster import (
-    Cluster,
-    check_kubeconfig,
-    has_one_cluster,
-    in_kubeconfig,
-    write_kubeconfig,
-)
+from kube_actors.cluster import Cluster, check_kubeconfig, has_one_cluster, in_kubeconfig
 from kube_actors.cluster.kind_replacement import (
-    client_environment,
+    command_environment,
     describe_cluster,
     prepare_for_tests,
     require_isolation,
     temporary_kubeconfig,
+    write_temporary_kubeconfig,
 )
 from kube_actors.host import (
     FORWARDED,
@@ -117,19 +113,15 @@ class _Run:
         if named := options["kubeconfig"]:
             check_kubeconfig(named)
         async with cluster, AsyncExitStack() as stack:
-            write_kubeconfig(kubeconfig, cluster.kubeconfig)
+            write_temporary_kubeconfig(kubeconfig, cluster.kubeconfig)
             if named:
                 stack.enter_context(in_kubeconfig(named, cluster.kubeconfig, switch_back=True))
-                # In a shared file, anybody may switch the context while the command runs.
-                if has_one_cluster(named):
-                    kubeconfig = named
             lines = await options.serve_extras(cluster, (named or kubeconfig).parent, stack)
             for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
                 echo(f"kube-actors: {line}", err=True)
             await prepare_for_tests(cluster)
             await options.apply_manifests(cluster, partial(echo, err=True))
-            merged = {**os.environ, **client_environment(kubeconfig)}
-            environment = {name: value for name, value in merged.items() if value is not None}
+            environment = _environment(cluster, named, kubeconfig)
             await self._execute(
                 environment, cluster.wiring.fabric if options["pod_access"] else None
             )
@@ -182,6 +174,19 @@ class _Run:
 
         self._forward = forward
         return process
+
+
+def _environment(cluster: Cluster, named: Path | None, temporary: Path) -> dict[str, str]:
+    """Return an environment that leads to the cluster, through the named kubeconfig if it can."""
+    with suppress(ValueError, OSError):
+        # In a shared file, anybody may switch the context while the command runs.
+        if named and has_one_cluster(named):
+            return command_environment(named, cluster.kubeconfig)
+    try:
+        return command_environment(temporary, cluster.kubeconfig)
+    except ValueError as error:
+        advice = "set $TMPDIR to another directory"
+        raise click.ClickException(f"the command was not started: {error}; {advice}") from None
 
 
 def _inheritable_descriptors() -> list[int]:

@@ -1,22 +1,17 @@
 """``kube-actors up``: run a cluster in the foreground until it is interrupted."""
 
-import os
-import shlex
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
-from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
+from kube_actors.cli.default_directory import DEFAULT_DIRECTORY, kubeconfig_advice
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal, wait_for_signal
 from kube_actors.cli.store_verdict import judging_store
-from kube_actors.cluster import (
-    Cluster,
-    check_kubeconfig,
-)
+from kube_actors.cluster import Cluster, check_kubeconfig, in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kind_replacement import describe_pods, describe_size, describe_switches
 from kube_actors.host import runs_processes
 from kube_actors.node.images import IMAGE_RUNTIMES
@@ -36,20 +31,17 @@ async def _up(options: ClusterOptions) -> None:
         async with until_signal() as tasks:
             tasks.start_soon(exit_when_out_of_memory)
             async with cluster, AsyncExitStack() as stack:
-                path = cluster.write_kubeconfig(kubeconfig)
+                is_default = not options["kubeconfig"]
+                if cluster.config.data_dir:
+                    path = write_kubeconfig(kubeconfig, cluster.kubeconfig, is_default=is_default)
+                else:
+                    listing = in_kubeconfig(kubeconfig, cluster.kubeconfig, is_default=is_default)
+                    path = stack.enter_context(listing)
                 lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
                 _print_banner(cluster, path, lines, options["store"])
                 await options.apply_manifests(cluster, echo)
                 await wait_for_signal()
         echo("stopped")
-
-
-def _export_command(kubeconfig: str) -> str:
-    """Return the command that sets ``$KUBECONFIG``: for PowerShell on Windows, else for sh."""
-    if os.name == "nt":
-        quoted = kubeconfig.replace("'", "''")
-        return f"$env:KUBECONFIG = '{quoted}'"
-    return f"export KUBECONFIG={shlex.quote(kubeconfig)}"
 
 
 def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
@@ -71,7 +63,7 @@ def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | N
     for error in cluster.disk_errors:
         echo(f"DEGRADED: {error}")
     echo("")
-    echo(f"  {_export_command(os.path.abspath(path))}")
+    echo(f"  {kubeconfig_advice(path)}")
     for line in lines:
         echo(f"  {line}")
     echo("")

@@ -413,7 +413,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         cluster without ``data_dir`` stops, its entries are removed again.
 
         Raises:
-            OSError: The file cannot be written, or is not a kubeconfig.
+            OSError: The file cannot be written or is not a kubeconfig, or the path is a list of
+                files as in ``$KUBECONFIG``.
         """
         if self.config.data_dir is None:
             exits = self._last_run("kubeconfig").resources.exits

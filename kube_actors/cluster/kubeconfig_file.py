@@ -15,7 +15,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from kube_actors.cluster.kubeconfig_list import names_elsewhere, reject_list
 from kube_actors.cluster.kubeconfig_merge import (
+    STOPPED,
     Config,
     displaced,
     has_settings,
@@ -27,6 +29,7 @@ from kube_actors.cluster.kubeconfig_merge import (
     with_free_names,
     with_settings,
     without,
+    without_renamed_admin,
 )
 from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import (
@@ -52,6 +55,7 @@ _LOCK_RETRY_S = 0.05
 
 def check_kubeconfig(path: Path) -> None:
     """Raise OutputError now if a cluster could not be added to this file later."""
+    reject_list(path)
     check_output(path, ANY_FILE)
     _read(expand_home(path))
 
@@ -61,25 +65,32 @@ def has_one_cluster(path: Path) -> bool:
     return len(_read(path).get("clusters") or ()) == 1
 
 
-def write_kubeconfig(path: Path, kubeconfig: Config) -> Path:
-    """Merge a kubeconfig into a file that only its owner can read. Raises OSError."""
+def write_kubeconfig(path: Path, kubeconfig: Config, *, is_default: bool = False) -> Path:
+    """Merge a kubeconfig into a file that only its owner can read. Raises OSError.
+
+    ``is_default`` means that a command chose the file, not its user. The cluster's user is then
+    called ``admin``, unless the user's own kubeconfigs have that name.
+    """
     path = expand_home(path)
-    _add(path, kubeconfig, is_permanent=True)
+    _add(path, kubeconfig, is_permanent=True, is_default=is_default)
     return path
 
 
 @contextmanager
-def in_kubeconfig(path: Path, kubeconfig: Config, *, switch_back: bool = False) -> Iterator[Path]:
+def in_kubeconfig(
+    path: Path, kubeconfig: Config, *, switch_back: bool = False, is_default: bool = False
+) -> Iterator[Path]:
     """Merge a cluster into a file, and afterwards remove it if the file has other clusters.
 
-    No context is current then, so that a client that still means this cluster reaches no other.
-    ``switch_back`` restores the earlier one instead, and never switches away from a running
+    The current context then names no cluster, so that a client that still runs reaches no other.
+    ``switch_back`` restores the earlier context instead, and never switches away from a running
     cluster of ours. A stopped cluster whose name it took gets its entries back, and entries that
-    the cluster had before stay. Raises OSError, but only on entry.
+    the cluster had before stay. ``is_default`` is as in ``write_kubeconfig``. Raises OSError, but
+    only on entry.
     """
     path = expand_home(path)
     absolute, process = path.absolute(), os.getpid()
-    added, before = _add(path, kubeconfig, yields=switch_back)
+    added, before = _add(path, kubeconfig, yields=switch_back, is_default=is_default)
     try:
         yield path
     finally:
@@ -91,13 +102,20 @@ def in_kubeconfig(path: Path, kubeconfig: Config, *, switch_back: bool = False) 
 
 
 def _add(
-    path: Path, kubeconfig: Config, *, yields: bool = False, is_permanent: bool = False
+    path: Path,
+    kubeconfig: Config,
+    *,
+    is_default: bool,
+    yields: bool = False,
+    is_permanent: bool = False,
 ) -> tuple[Config, Config]:
     """Return the entries under the names that they got, and the file's earlier content."""
+    reject_list(path)
     check_output(path, ANY_FILE)
+    elsewhere = names_elsewhere(path)
     with _locked(path):
         old = _read(path)
-        added = with_free_names(kubeconfig, old, _is_stopped) if old else kubeconfig
+        added = with_free_names(kubeconfig, old, _is_stopped, elsewhere, is_default)
         if is_listed(old, added):
             added = with_settings(added, old)
         if yields and is_in_use(old, _is_stopped):
@@ -108,6 +126,8 @@ def _add(
             raise OutputError(errno.EEXIST, str(error), str(path)) from None
         if is_permanent and has_settings(earlier := displaced(old, added)):
             new = restored(new, earlier)
+        if is_permanent:
+            new = without_renamed_admin(new, old, added)
         _write(path, new)
     return added, old
 
@@ -123,7 +143,7 @@ def _remove(path: Path, added: Config, before: Config, switch_back: bool) -> Non
         else:
             # The context of a displaced cluster leads to no running one.
             is_kept = switch_back or (earlier and current == added.get("current-context"))
-            new = without(old, added, current if is_kept else "", earlier)
+            new = without(old, added, current if is_kept else STOPPED, earlier)
         if new != old:
             _write(path, new)
 

@@ -2,6 +2,9 @@
 
 As with kind, the new context becomes the current one, and all other entries and fields stay. Our
 clusters all have one name, so an entry gets a number unless it can replace a stopped cluster's.
+
+Clients merge the files of ``$KUBECONFIG`` by name, and the first file's entry wins. So our entries
+get names that begin with ``kube-actors``, and avoid the names that other files are known to use.
 """
 
 import base64
@@ -9,11 +12,20 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Any
 
+from attrs import frozen
+
 from kube_actors.cluster.keys import is_own_certificate
 
 Config = dict[str, Any]
 
+STOPPED = "kube-actors-stopped"
+"""The current context after a cluster's removal. No such context exists, so every client fails.
+
+An empty current context would let the next file of ``$KUBECONFIG`` choose a cluster.
+"""
+
 _NAME = "kube-actors"
+_ADMIN = "admin"
 _LISTS = ("clusters", "users", "contexts")
 _AUTHORITY = "certificate-authority-data"
 _CURRENT = "current-context"
@@ -26,17 +38,32 @@ _OUR_FIELDS = {
 """The fields that a start writes anew. All other fields of our entries are the user's settings."""
 
 
-def with_free_names(new: Config, old: Config, is_stopped: Callable[[str], bool]) -> Config:
-    """Rename a cluster's entries so that, in ``old``, they replace only outdated ones of ours.
+@frozen
+class NamesElsewhere:
+    """The names that other kubeconfig files use. ``clusters`` includes the names of contexts."""
 
-    Names that a caller has chosen stay. ``is_stopped`` is given a server's URL.
+    clusters: frozenset[str]
+    users: frozenset[str]
+
+
+def with_free_names(
+    new: Config,
+    old: Config,
+    is_stopped: Callable[[str], bool],
+    elsewhere: NamesElsewhere,
+    prefers_admin: bool,
+) -> Config:
+    """Rename a cluster's entries so that, in ``old``, they replace only outdated entries of ours.
+
+    Names that a caller has chosen stay. ``is_stopped`` is given a server's URL. The user is called
+    ``admin`` only if ``old`` already calls it so, or with ``prefers_admin``.
     """
     clusters, users, contexts = (_entries(new, key) for key in _LISTS)
     if list(clusters) != [_NAME] or list(contexts) != [_NAME] or len(users) != 1:
         return new
     ((user, credentials),) = users.items()
-    name = _cluster_name(clusters[_NAME], old, is_stopped)
-    user = _user_name(user, name, old)
+    name = _cluster_name(clusters[_NAME], old, is_stopped, elsewhere.clusters)
+    user = _user_name(user, name, old, elsewhere.users, prefers_admin)
     return new | {
         "clusters": [{"name": name, "cluster": clusters[_NAME]}],
         "users": [{"name": user, "user": credentials}],
@@ -103,10 +130,10 @@ def restored(config: Config, entries: Config) -> Config:
 
 
 def switched(config: Config, added: Config, current: str) -> Config:
-    """Make ``current`` the current context, if it exists and that of ``added`` still is."""
+    """Make ``current`` the current context, unless somebody has switched away from ``added``."""
     if config.get(_CURRENT) != added.get(_CURRENT):
         return config
-    return config | {_CURRENT: current if current in _entries(config, "contexts") else ""}
+    return config | {_CURRENT: current}
 
 
 def merged(old: Config, new: Config) -> Config:
@@ -126,17 +153,23 @@ def merged(old: Config, new: Config) -> Config:
     return result
 
 
-def without(
-    config: Config, added: Config, current: str = "", earlier: Config | None = None
-) -> Config:
+def without_renamed_admin(config: Config, old: Config, added: Config) -> Config:
+    """Remove our user ``admin`` once it has a new name, so that it hides no other file's user."""
+    contexts = _entries(old, "contexts")
+    former = {contexts[name].get("user") for name in _entries(added, "contexts").keys() & contexts}
+    if _ADMIN in former - _context_users(config):
+        return config | {"users": _others(config, {"users": [{"name": _ADMIN}]}, "users")}
+    return config
+
+
+def without(config: Config, added: Config, current: str, earlier: Config) -> Config:
     """Remove the entries of ``added``, but for those that someone else has changed or uses.
 
     The ``earlier`` entries that they displaced come back. Without those, a file with no other
-    cluster stays as it is. If the current context goes, ``current`` takes its place, provided that
-    it exists.
+    cluster stays as it is. If the current context goes, ``current`` takes its place; another
+    file of ``$KUBECONFIG`` may define that context.
     """
     result = dict(config)
-    earlier = earlier or {}
     ((name, cluster),) = _entries(added, "clusters").items()
     is_last = not (earlier or _others(config, added, "clusters"))
     if _entries(config, "clusters").get(name) != cluster or is_last:
@@ -144,8 +177,7 @@ def without(
     if _entries(config, "contexts").get(name, {}).get("cluster") == name:
         result["contexts"] = _others(config, added, "contexts")
         if config.get(_CURRENT) == name:
-            contexts = _entries(result, "contexts") | _entries(earlier, "contexts")
-            result[_CURRENT] = current if current in contexts else ""
+            result[_CURRENT] = current
     for noun, key in (("cluster", "clusters"), ("user", "users")):
         used = {context.get(noun) for context in _entries(result, "contexts").values()}
         unused = [entry for entry in added[key] if entry["name"] not in used]
@@ -160,12 +192,14 @@ def is_in_use(config: Config, is_stopped: Callable[[str], bool]) -> bool:
     return current.startswith(_NAME) and bool(server) and not is_stopped(server)
 
 
-def _cluster_name(cluster: Config, old: Config, is_stopped: Callable[[str], bool]) -> str:
+def _cluster_name(
+    cluster: Config, old: Config, is_stopped: Callable[[str], bool], elsewhere: frozenset[str]
+) -> str:
     clusters, contexts = _entries(old, "clusters"), _entries(old, "contexts")
 
     def is_free(name: str) -> bool:
         if name not in clusters:
-            return name not in contexts
+            return name not in contexts and name not in elsewhere
         if name in contexts and contexts[name].get("cluster") != name:
             return False
         server, authority = (clusters[name].get(key) or "" for key in ("server", _AUTHORITY))
@@ -187,16 +221,25 @@ def _cluster_name(cluster: Config, old: Config, is_stopped: Callable[[str], bool
     return next(filter(is_free, present), "") or next(filter(is_free, _numbered(_NAME)))
 
 
-def _user_name(user: str, cluster: str, old: Config) -> str:
+def _user_name(
+    user: str, cluster: str, old: Config, elsewhere: frozenset[str], prefers_admin: bool
+) -> str:
     contexts = _entries(old, "contexts")
     foreign = {each.get("user") for each in contexts.values() if each.get("cluster") != cluster}
     earlier = contexts.get(cluster, {}).get("user") or ""
+    # A user with settings, such as impersonation, keeps its name and so its settings.
+    foreign |= elsewhere - {earlier} if _settings(old, "users", earlier) else elsewhere
     if earlier not in foreign and (earlier == user or earlier.startswith(f"{cluster}-{user}")):
         return earlier
     taken = {*foreign, *_entries(old, "users")}
-    if user not in taken and _entries(old, "clusters").keys() <= {cluster}:
+    is_alone = _entries(old, "clusters").keys() <= {cluster}
+    if user not in taken and is_alone and (prefers_admin or user != _ADMIN):
         return user
     return next(name for name in _numbered(f"{cluster}-{user}") if name not in taken)
+
+
+def _context_users(config: Config) -> set[str]:
+    return {context.get("user") or "" for context in _entries(config, "contexts").values()}
 
 
 def _settings(config: Config, key: str, name: str) -> Config:

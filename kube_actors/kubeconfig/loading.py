@@ -23,6 +23,7 @@ def load_config(
     *,
     default: str | Path = "~/.kube/config",
     in_cluster: bool = True,
+    environ: Mapping[str, str] | None = None,
 ) -> ClientConfig:
     """Load a kubeconfig, and return the connection settings of one of its contexts.
 
@@ -35,18 +36,20 @@ def load_config(
         default: the file to read when $KUBECONFIG is unset or empty.
         in_cluster: in a pod, use its service account if neither the caller nor a file selects
             anything.
+        environ: the environment variables to go by, instead of this process's.
 
     Raises:
         BadKubeconfig: with the file, the line and the remedy.
     """
-    listed = os.environ.get("KUBECONFIG", "")
+    environ = os.environ if environ is None else environ
+    listed = environ.get("KUBECONFIG", "")
     names = [path] if path else listed.split(os.pathsep) if listed else [default]
     paths = [Path(os.path.expanduser(name)) for name in dict.fromkeys(names) if name]
     merged = merge_files(paths)
     if context or merged.current:
         if merged.sources:
-            return _select(merged, context)
-    elif in_cluster and not path and (config := _in_cluster(os.environ)):
+            return _select(merged, context, environ)
+    elif in_cluster and not path and (config := _in_cluster(environ)):
         return config
     if merged.sources:
         remedy = f"set it, or name a context ({_known(merged.contexts)})"
@@ -60,7 +63,7 @@ def load_config(
     )
 
 
-def _select(merged: Merged, wanted: str) -> ClientConfig:
+def _select(merged: Merged, wanted: str, environ: Mapping[str, str]) -> ClientConfig:
     name = wanted or (merged.current.text("current-context") if merged.current else "")
     if (context := merged.contexts.get(name)) is None:
         problem = f"context {name!r} does not exist ({_known(merged.contexts)})"
@@ -72,7 +75,7 @@ def _select(merged: Merged, wanted: str) -> ClientConfig:
         raise context.error(problem, "cluster")
     # As in client-go, a context whose user is not defined is anonymous.
     user = merged.users.get(context.text("user")) or Section(context.document, context.keys, {})
-    return resolve(name, context.text("namespace"), cluster, user, os.environ)
+    return resolve(name, context.text("namespace"), cluster, user, environ)
 
 
 def _known(entries: Mapping[str, Section]) -> str:

@@ -15,7 +15,7 @@ from types import ModuleType
 import pytest
 
 from kube_actors.cluster import Cluster
-from kube_actors.cluster.kind_replacement import temporary_kubeconfig
+from kube_actors.cluster.kind_replacement import temporary_kubeconfig, write_temporary_kubeconfig
 from kube_actors.testing.client_guard import ClientGuard, set_variables
 
 _OFFICIAL_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
@@ -29,7 +29,10 @@ def as_default(
     """Lead clients to a running cluster during the block, and yield its kubeconfig's path."""
     with ExitStack() as stack:
         temporary = stack.enter_context(temporary_kubeconfig())
-        kubeconfig = cluster.write_kubeconfig(path or temporary)
+        if path and path.exists():
+            kubeconfig = cluster.write_kubeconfig(path)
+        else:
+            kubeconfig = write_temporary_kubeconfig(path or temporary, cluster.kubeconfig)
         stack.callback(_forget_location, str(kubeconfig))
         patches = stack.enter_context(pytest.MonkeyPatch.context())
         set_variables(patches, os.environ, kubeconfig)

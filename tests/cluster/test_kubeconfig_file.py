@@ -73,7 +73,7 @@ async def test_clients_of_a_stopped_cluster_are_not_led_to_another(path):
         cluster.write_kubeconfig(path)
         cluster.write_kubeconfig(path)
         assert list(tokens(path)) == ["kube-actors", "work"]
-    assert read(path) == before | {"current-context": ""}
+    assert read(path) == before | {"current-context": "kube-actors-stopped"}
 
 
 def test_a_running_cluster_keeps_its_name_and_a_stopped_one_is_replaced(tmp_path):
@@ -84,7 +84,7 @@ def test_a_running_cluster_keeps_its_name_and_a_stopped_one_is_replaced(tmp_path
             assert tokens(path) == {"kube-actors": "a", "kube-actors-2": "b"}
         assert tokens(path) == {"kube-actors": "a"}
     write_kubeconfig(path, last := ours("c"))
-    assert read(path) == last
+    assert (read(path)["clusters"], tokens(path)) == (last["clusters"], {"kube-actors": "c"})
 
 
 def test_changes_by_others_survive_the_removal(path):

@@ -8,9 +8,11 @@ from kube_actors.cluster.kind_replacement.environment import (
     KUBECONFIG_VARIABLE,
     OWN_KUBECONFIG,
     client_environment,
+    command_environment,
     kube_directories,
     temporary_kubeconfig,
     user_kubeconfigs,
+    write_temporary_kubeconfig,
 )
 from kube_actors.cluster.kind_replacement.start import (
     describe_cluster,
@@ -29,6 +31,7 @@ __all__ = [
     "KUBECONFIG_VARIABLE",
     "OWN_KUBECONFIG",
     "client_environment",
+    "command_environment",
     "describe_cluster",
     "describe_pods",
     "describe_size",
@@ -38,4 +41,5 @@ __all__ = [
     "require_isolation",
     "temporary_kubeconfig",
     "wait_for_defaults",
+    "write_temporary_kubeconfig",
 ]

@@ -2,13 +2,13 @@
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from kube_actors.cluster.directory import cluster_directory
-from kube_actors.serialization import InputError, read_text
+from kube_actors.serialization import InputError, read_text, write_private
 
 OWN_KUBECONFIG: Final = "KUBE_ACTORS_KUBECONFIG"
 """The variable that tells the pytest plugin that ``$KUBECONFIG`` leads to a test cluster."""
@@ -19,6 +19,8 @@ _OVERRIDES: Final = (
     *("K8S_AUTH_KUBECONFIG", "K8S_AUTH_HOST", "K8S_AUTH_CONTEXT"),
 )
 """Variables with which client-go, Helm and Ansible choose a cluster in spite of ``$KUBECONFIG``."""
+_OF_TERRAFORM: Final = ("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS")
+"""Terraform's providers read these variables instead of ``$KUBECONFIG``."""
 KUBECONFIG_VARIABLE: Final = re.compile(r".*KUBE_?CONFIG(_?(PATHS?|FILE))?")
 """The variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
 _OF_DISTRIBUTIONS: Final = (
@@ -68,7 +70,36 @@ def _has_clusters(path: str) -> bool:
 def client_environment(kubeconfig: Path) -> dict[str, str | None]:
     """Return the variables that lead clients to this kubeconfig; None means that one is unset."""
     path = str(kubeconfig.absolute())
-    return {**dict.fromkeys(_OVERRIDES), "KUBECONFIG": path, OWN_KUBECONFIG: path}
+    redirected = [name for name in _OF_TERRAFORM if os.environ.get(name)]
+    ours = dict.fromkeys(("KUBECONFIG", OWN_KUBECONFIG, *redirected), path)
+    return {**dict.fromkeys(_OVERRIDES), **ours}
+
+
+def command_environment(kubeconfig: Path, expected: Mapping[str, Any]) -> dict[str, str]:
+    """Return the whole environment for a command that must use the cluster ``expected``.
+
+    ``expected`` is that cluster's own kubeconfig. Raises ValueError unless kubectl, given the
+    result, would reach the same server and trust the same authority.
+    """
+    from kube_actors.kubeconfig import load_config
+
+    merged = {**os.environ, **client_environment(kubeconfig)}
+    environment = {name: value for name, value in merged.items() if value is not None}
+    if os.pathsep in environment["KUBECONFIG"]:
+        raise ValueError(f"$KUBECONFIG cannot name {kubeconfig}, whose path has a {os.pathsep!r}")
+    found = load_config(environ={"KUBECONFIG": environment["KUBECONFIG"]}).cluster
+    ours = expected["clusters"][0]["cluster"]
+    if any(found.text(field) != value for field, value in ours.items()):
+        raise ValueError(f"{kubeconfig} leads to another cluster, at {found.text('server')}")
+    return environment
+
+
+def write_temporary_kubeconfig(path: Path, kubeconfig: Mapping[str, Any]) -> Path:
+    """Write a file that holds only one cluster, under its usual names. Raises OSError."""
+    from kube_actors.api.manifest import dump_yaml
+
+    write_private(path, dump_yaml(kubeconfig).encode())
+    return path
 
 
 @contextmanager

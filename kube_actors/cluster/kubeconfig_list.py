@@ -1,0 +1,56 @@
+"""The user's other kubeconfig files, which clients may merge with the file that we write."""
+
+import errno
+import os
+from contextlib import suppress
+from pathlib import Path
+
+from kube_actors.cluster.kubeconfig_merge import NamesElsewhere
+from kube_actors.serialization import OutputError
+
+
+def reject_list(path: Path) -> None:
+    """Raise OutputError if a path is a list of files, as in ``$KUBECONFIG``.
+
+    Any other name may contain the list's separator, as a time of day does.
+    """
+    names = str(path).split(os.pathsep)
+    if len(names) == 1:
+        return
+    is_variable = path == Path(os.environ.get("KUBECONFIG", ""))
+    if is_variable or any(os.path.isfile(os.path.expanduser(name)) for name in names):
+        first = next(filter(None, names), "kubeconfig")
+        problem = f"this is a list of kubeconfig files; name a single file, such as {first}"
+        raise OutputError(errno.EINVAL, problem, str(path))
+
+
+def names_elsewhere(path: Path) -> NamesElsewhere:
+    """Return the names that entries of ``path`` must avoid, as far as other files can be read.
+
+    If ``$KUBECONFIG`` lists ``path``, those are all names of its other files. The users of
+    ``~/.kube/config`` and of ``$KUBECONFIG`` count in any case, since ``path`` may be listed with
+    them later. Only the users of our own clusters do not count then.
+    """
+    listed = _real_paths(os.environ.get("KUBECONFIG", "").split(os.pathsep))
+    own = os.path.realpath(path)
+    clusters: set[str] = set()
+    users: set[str] = set()
+    for other in filter(os.path.isfile, (listed | _real_paths(["~/.kube/config"])) - {own}):
+        from kube_actors.kubeconfig import BadKubeconfig, merge_files
+
+        with suppress(BadKubeconfig):
+            file = merge_files([Path(other)])
+            is_merged = {own, other} <= listed
+            if is_merged:
+                clusters |= {*file.clusters, *file.contexts}
+            if is_merged or not _has_only_our_clusters(set(file.clusters)):
+                users |= {*file.users, *(each.text("user") for each in file.contexts.values())}
+    return NamesElsewhere(frozenset(clusters), frozenset(users))
+
+
+def _has_only_our_clusters(names: set[str]) -> bool:
+    return bool(names) and all(name.startswith("kube-actors") for name in names)
+
+
+def _real_paths(names: list[str]) -> set[str]:
+    return {os.path.realpath(os.path.expanduser(name)) for name in names if name}
