@@ -212,7 +212,9 @@ def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
     """Return the plan for simulated pods, and name the hooks that it leaves out."""
     from attrs import evolve
 
-    for hook in (hook for chart in plan.charts for hook in chart.hooks):
+    from kube_actors.operators.deployment import is_hook_workload
+
+    for hook in (hook for chart in plan.charts for hook in chart.hooks if is_hook_workload(hook)):
         name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
         echo(f"warning: the hook {name} does not run: it needs real pods", err=True)
     # A run on virtual time may yet start again with real pods.

@@ -112,7 +112,7 @@ class Chart:
         options: Helm's options for the namespace and the values.
         span: Where its rendered objects are in the plan's manifests. They stand in for it wherever
             Helm does not run.
-        hooks: Its install hooks that are Jobs or Pods, as rendered.
+        hooks: Its install hooks that are Jobs or Pods, or that Helm deletes again, as rendered.
     """
 
     path: Path

@@ -9,6 +9,7 @@ run.
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
 from kube_actors.operators.deployment.dependencies import with_dependencies
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
+from kube_actors.operators.deployment.hooks import is_hook_workload
 from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.deployment.rendering import (
     default_values,
@@ -27,6 +28,7 @@ __all__ = [
     "Pod",
     "defined_kinds",
     "find_chart",
+    "is_hook_workload",
     "is_rendered",
     "program_arguments",
     "read_deployment",

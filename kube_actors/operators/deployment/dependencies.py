@@ -1,4 +1,4 @@
-"""Builds a Helm chart's local dependencies in a copy, so that the user's checkout is unchanged."""
+"""Lets Helm build a chart's local dependencies in a copy, so the user's checkout is unchanged."""
 
 import json
 import shutil
@@ -8,9 +8,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kube_actors.serialization import read_document
+from kube_actors.operators.deployment.renderers import renderer_output
+from kube_actors.serialization import parse_document, read_document
 
 _LOCAL = "file://"
+_ANY_VERSION = ">=0.0.0-0"
 
 
 @contextmanager
@@ -18,7 +20,7 @@ def with_dependencies(chart: Path) -> Iterator[Path]:
     """Yield the chart, or a copy with the dependencies that its charts/ lacks.
 
     Nothing is downloaded: a missing remote dependency is an error only if the values enable it.
-    Raises ValueError for a local one that does not exist.
+    Raises ValueError for a local dependency that does not exist, or that Helm cannot pack.
     """
     if not chart.is_dir() or not _missing(chart):
         yield chart
@@ -52,30 +54,86 @@ def _name(metadata: Any) -> str:
 
 
 def _assemble(chart: Path, target: Path, parents: tuple[Path, ...]) -> None:
+    """Copy a chart to ``target``, and add the dependencies that it lacks."""
     if chart.resolve() in parents:
         raise ValueError(f"{chart} depends on itself")
     ignore = shutil.ignore_patterns(".git", ".venv")
-    shutil.copytree(chart, target, ignore=ignore, ignore_dangling_symlinks=True, dirs_exist_ok=True)
+    shutil.copytree(chart, target, ignore=ignore, ignore_dangling_symlinks=True)
+    for folder in (target, target / "charts"):
+        folder.mkdir(exist_ok=True)
+        folder.chmod(0o700)  # The original may be read-only.
+    optional = []
     for dependency in _missing(chart):
-        name, repository = _name(dependency), str(dependency.get("repository", ""))
-        subchart = target / "charts" / name
-        if repository.startswith(_LOCAL):
-            source = chart / repository.removeprefix(_LOCAL)
-            if not (source / "Chart.yaml").is_file():
-                raise ValueError(f"{chart}: its dependency {name} is not at {source}")
-            _assemble(source, subchart, (*parents, chart.resolve()))
+        if str(dependency.get("repository", "")).startswith(_LOCAL):
+            _pack(chart, dependency, target / "charts", (*parents, chart.resolve()))
+            _stop_ignoring_archives(target)
         elif "condition" in dependency or "tags" in dependency:
-            problem = f"the dependency {name} is missing: run `helm dependency build {chart}`"
-            _write_placeholder(subchart, str(dependency.get("version", "")), problem)
+            optional.append(_name(dependency))
+    if optional:
+        _add_placeholders(chart, target, optional)
 
 
-def _write_placeholder(subchart: Path, constraint: str, problem: str) -> None:
-    """Write a chart that fails if it is enabled, with the lowest version of a constraint."""
-    lowest = constraint.lstrip("^~>= ").partition(" ")[0].rstrip(",")
-    version = ".".join("0" if part in "xX*" else part for part in lowest.split("."))
-    metadata = {"apiVersion": "v2", "name": subchart.name, "version": version}
-    (subchart / "templates").mkdir(parents=True, exist_ok=True)
-    (subchart / "Chart.yaml").write_bytes(json.dumps(metadata).encode())
-    (subchart / "templates/missing.yaml").write_bytes(
-        b"{{ fail %s }}" % json.dumps(problem).encode()
-    )
+def _pack(chart: Path, dependency: dict[str, Any], charts: Path, parents: tuple[Path, ...]) -> None:
+    """Let Helm pack a local dependency of ``chart`` into the directory ``charts``.
+
+    Helm gets a chart with only this dependency, since it would download the remote ones too.
+    """
+    name = _name(dependency)
+    source = chart / str(dependency["repository"]).removeprefix(_LOCAL)
+    if not (source / "Chart.yaml").is_file():
+        raise ValueError(f"{chart}: its dependency {name} is not at {source}")
+    with TemporaryDirectory(prefix="kube-actors-chart-") as scratch:
+        if _missing(source):
+            _assemble(source, Path(scratch, "source"), parents)
+            source = Path(scratch, "source")
+        only = {
+            "name": name,
+            "version": dependency.get("version") or _ANY_VERSION,
+            "repository": f"{_LOCAL}{source.resolve()}",
+        }
+        parent = Path(scratch, "parent")
+        parent.mkdir()
+        _write_json(parent / "Chart.yaml", _metadata("parent") | {"dependencies": [only]})
+        renderer_output(chart, "helm", ["dependency", "update", "--skip-refresh", str(parent)])
+        for archive in parent.glob("charts/*.tgz"):
+            shutil.copyfile(archive, charts / archive.name)
+
+
+def _stop_ignoring_archives(chart: Path) -> None:
+    """Remove the rule ``*.tgz`` from a copy's .helmignore: it would hide a packed dependency."""
+    path = chart / ".helmignore"
+    if path.is_file():
+        rules = [rule for rule in path.read_bytes().splitlines() if rule.strip() != b"*.tgz"]
+        path.unlink()
+        path.write_bytes(b"\n".join(rules))
+
+
+def _add_placeholders(chart: Path, target: Path, names: list[str]) -> None:
+    """Stand in for remote dependencies with charts that fail if the values enable them.
+
+    Helm applies a condition only to a chart of the required version, so any version is allowed.
+    """
+    for name in names:
+        templates = target / "charts" / name / "templates"
+        templates.mkdir(parents=True, exist_ok=True)
+        _write_json(templates.parent / "Chart.yaml", _metadata(name))
+        problem = f"the dependency {name} is missing: run `helm dependency build {chart}`"
+        (templates / "missing.yaml").write_bytes(b"{{ fail %s }}" % json.dumps(problem).encode())
+    output = renderer_output(chart, "helm", ["show", "chart", str(target)])
+    metadata = parse_document(output, chart).value
+    for dependency in metadata["dependencies"]:
+        if _name(dependency) in names:
+            dependency["version"] = _ANY_VERSION
+    if (requirements := target / "requirements.yaml").is_file():
+        _write_json(requirements, {"dependencies": metadata["dependencies"]})
+    else:
+        _write_json(target / "Chart.yaml", metadata)
+
+
+def _metadata(name: str) -> dict[str, Any]:
+    return {"apiVersion": "v2", "name": name, "version": "0.0.0"}
+
+
+def _write_json(path: Path, value: object) -> None:
+    path.unlink(missing_ok=True)  # A copied file may be read-only.
+    path.write_bytes(json.dumps(value, ensure_ascii=False).encode())

@@ -2,9 +2,8 @@
 
 import re
 import shutil
-import subprocess
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -12,17 +11,15 @@ from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
-from kube_actors.campaign import helm_environment
 from kube_actors.client import objects_of
-from kube_actors.host import run_child
 from kube_actors.operators.deployment.dependencies import with_dependencies
+from kube_actors.operators.deployment.hooks import is_hook_workload, is_install_hook, is_installed
+from kube_actors.operators.deployment.renderers import rendered_objects, renderer_output
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
 _KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 _KUBE_VERSION = "1.36.0"
-_TIMEOUT_S = 120
-_INSTALL_HOOKS = {"pre-install", "post-install", "crd-install"}
 _FIRST = (
     "Namespace",
     "CustomResourceDefinition",
@@ -47,7 +44,8 @@ class Rendered:
     Attributes:
         chart: The chart, if the source is one, and ``release`` its name when installed.
         options: Helm's options for the namespace and the values.
-        hooks: The chart's install hooks that are Jobs or Pods. They are not among ``objects``.
+        hooks: The chart's install hooks that are Jobs or Pods, or that Helm deletes once they have
+            succeeded. They are not among ``objects``.
     """
 
     objects: Sequence[Object]
@@ -71,7 +69,7 @@ def render(
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
     ``--set``. A chart sees the built-in kinds, and those of the CRDs that are ``installed``, that
-    precede it or that it brings. ``warn`` is told of each install hook that is left out.
+    precede it or that it brings. ``warn`` is called for each hook Job or Pod that is left out.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
@@ -80,7 +78,7 @@ def render(
     objects: list[Object] = []
     for part in render_each(source, namespace, values, settings, installed):
         objects += part.objects
-        for hook in part.hooks:
+        for hook in filter(is_hook_workload, part.hooks):
             warn(f"the hook {hook['kind'].lower()}/{hook['metadata'].get('name')} does not run")
     return objects
 
@@ -108,13 +106,13 @@ def render_each(
             arguments = ["template", release, str(complete.absolute()), "--include-crds", *options]
             template = _Template(chart, arguments, namespace or "default", installed)
             objects = template.render(_chart_crds(chart, complete))
-        hooks = [obj for obj in objects if _hooks(obj) & _INSTALL_HOOKS and not _is_installed(obj)]
-        kept = in_install_order(list(filter(_is_installed, objects)))
+        hooks = [obj for obj in objects if is_install_hook(obj) and not is_installed(obj)]
+        kept = in_install_order(list(filter(is_installed, objects)))
         yield Rendered(kept, chart, release, options, hooks)
     elif folder := _find_folder(source, _KUSTOMIZATIONS):
         is_standalone = not shutil.which("kubectl") and shutil.which("kustomize")
         program, verb = ("kustomize", "build") if is_standalone else ("kubectl", "kustomize")
-        objects = _run_renderer(folder, program, [verb, str(folder.absolute())])
+        objects = rendered_objects(folder, program, [verb, str(folder.absolute())])
         yield Rendered(in_install_order(objects))
     else:
         yield Rendered(objects_of(source))
@@ -151,7 +149,7 @@ class _Template:
         arguments = [*self.arguments, f"--kube-version={_KUBE_VERSION}"]
         arguments += (f"--api-versions={name}" for name in _api_versions(known))
         try:
-            objects = _run_renderer(self.chart, "helm", arguments)
+            objects = rendered_objects(self.chart, "helm", arguments)
         except ValueError:
             with suppress(ValueError):  # It may depend on what `lookup` finds.
                 return self._online([*arguments, "--dry-run=server"], known, self.installed)
@@ -174,7 +172,7 @@ class _Template:
             documents |= contents(resources, stored, self.namespace)
         with serving(documents) as url:
             online = ["--disable-openapi-validation", f"--kube-apiserver={url}"]
-            return _run_renderer(self.chart, "helm", [*arguments, *online])
+            return rendered_objects(self.chart, "helm", [*arguments, *online])
 
 
 def in_install_order(objects: Sequence[Object]) -> list[Object]:
@@ -240,7 +238,7 @@ def _is_removed(obj: Object) -> bool:
 
 def _chart_crds(chart: Path, complete: Path) -> list[Object]:
     """Return the CRDs in the crds/ of a chart and its subcharts."""
-    output = _output(chart, "helm", ["show", "crds", str(complete.absolute())])
+    output = renderer_output(chart, "helm", ["show", "crds", str(complete.absolute())])
     # Some versions of Helm put no separator between the files.
     with suppress(MalformedManifest):
         return parse_manifest(re.sub(rb"(?m)^(?=apiVersion:)", b"---\n", output))
@@ -258,7 +256,7 @@ def default_values(source: object) -> list[Any]:
         if chart.is_dir():
             found.append(read_document(chart / "values.yaml", allow_duplicates=True).value)
         else:
-            output = _output(chart, "helm", ["show", "values", str(chart.absolute())])
+            output = renderer_output(chart, "helm", ["show", "values", str(chart.absolute())])
             found.append(parse_document(output, chart, allow_duplicates=True).value)
     for subchart in sorted(chart.glob("charts/*")):
         with suppress(ValueError, OSError):
@@ -271,50 +269,7 @@ def _release_name(chart: Path) -> str:
     if chart.is_dir():
         metadata = read_document(chart / _CHART).value
     else:
-        output = _output(chart, "helm", ["show", "chart", str(chart.absolute())])
+        output = renderer_output(chart, "helm", ["show", "chart", str(chart.absolute())])
         metadata = parse_document(output, chart).value
     name = metadata.get("name") if isinstance(metadata, dict) else None
     return str(name or "operator").lower().replace("_", "-")
-
-
-def _hooks(obj: Object) -> set[str]:
-    annotations = (obj.get("metadata") or {}).get("annotations") or {}
-    return {*map(str.strip, str(annotations.get("helm.sh/hook") or "").split(","))} - {""}
-
-
-def _is_installed(obj: Object) -> bool:
-    """Leave out tests, hooks of other operations, and hook pods, which would only be simulated."""
-    hooks = _hooks(obj)
-    return not hooks or (bool(hooks & _INSTALL_HOOKS) and obj["kind"] not in ("Job", "Pod"))
-
-
-def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
-    """Run a renderer and return its stdout. Raises ValueError if it is missing, fails or hangs."""
-    name = f"`{program} {arguments[0]}`"
-    if not shutil.which(program):
-        raise ValueError(
-            f"{source} cannot be rendered, because {program} is not on the PATH: "
-            "install it, or give the rendered manifests"
-        )
-    try:
-        with helm_environment() if program == "helm" else nullcontext() as env:
-            process = run_child([program, *arguments], env=env, timeout_s=_TIMEOUT_S)
-    except subprocess.TimeoutExpired:
-        raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
-    if process.returncode:
-        raise ValueError(
-            f"{source}: {name} failed: {process.stderr.decode(errors='replace').strip()}"
-        )
-    return process.stdout
-
-
-def _run_renderer(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
-    """Return the objects that a renderer prints. Raises ValueError if it fails or prints none."""
-    name = f"`{program} {arguments[0]}`"
-    try:
-        objects = parse_manifest(_output(source, program, arguments))
-    except MalformedManifest as error:
-        raise ValueError(f"{source}: in the output of {name}: {error}") from None
-    if not objects:
-        raise ValueError(f"{source}: {name} rendered no objects")
-    return objects

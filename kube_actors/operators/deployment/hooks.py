@@ -1,0 +1,36 @@
+"""What ``helm install`` leaves of a chart's hooks, for clusters that Helm cannot install into.
+
+``helm template`` prints the hooks of all operations, and runs none. A test compares these rules
+with a real installation.
+"""
+
+from kube_actors.api import Object
+
+_INSTALL_EVENTS = {"pre-install", "post-install"}
+
+
+def is_install_hook(obj: Object) -> bool:
+    """Check whether ``helm install`` creates an object as a hook."""
+    return bool(_annotation(obj, "helm.sh/hook") & _INSTALL_EVENTS)
+
+
+def is_hook_workload(obj: Object) -> bool:
+    """Check whether a hook is a Job or a Pod, which Helm runs to its end."""
+    return obj["kind"] in ("Job", "Pod")
+
+
+def is_installed(obj: Object) -> bool:
+    """Check whether an object exists after ``helm install``, and is not a hook that has ended."""
+    if not _annotation(obj, "helm.sh/hook"):
+        return True
+    is_deleted = (
+        "hook-succeeded" in _annotation(obj, "helm.sh/hook-delete-policy")
+        and obj["kind"] != "CustomResourceDefinition"  # Helm never deletes a CRD.
+    )
+    return is_install_hook(obj) and not is_hook_workload(obj) and not is_deleted
+
+
+def _annotation(obj: Object, name: str) -> set[str]:
+    """Return the items of an annotation that Helm reads as a list, ignoring case."""
+    annotations = (obj.get("metadata") or {}).get("annotations") or {}
+    return {item.strip().lower() for item in str(annotations.get(name) or "").split(",")} - {""}
