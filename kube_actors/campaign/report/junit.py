@@ -46,7 +46,10 @@ def render(suite: str, cases: Iterable[Case]) -> str:
         outcomes = {"failure": case.failure, "error": case.error, "skipped": case.skipped}
         for tag, message in outcomes.items():
             if message is not None:
-                ElementTree.SubElement(element, tag, message=_escaped(message)).text = details
+                text = _escaped(message)
+                # GitLab shows only the element's text, and ignores a failure that has none.
+                body = details if text in details else f"{text}\n{details}".rstrip("\n")
+                ElementTree.SubElement(element, tag, message=text).text = body
                 break
         else:
             if details:

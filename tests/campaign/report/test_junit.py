@@ -25,4 +25,4 @@ def test_each_outcome_is_counted_and_any_text_stays_well_formed():
     ]
     assert root[0].get("time") == "1.500"
     assert root[1][0].get("message").startswith("<&\\x1b")
-    assert root[1][0].text == "one\ntwo\\x07"
+    assert root[1][0].text == root[1][0].get("message") + "\none\ntwo\\x07"
