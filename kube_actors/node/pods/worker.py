@@ -391,6 +391,9 @@ class PodWorker:
         made = self._runtime.sandbox(entry.uid)
         assert made is not None
         entry.ip = made.ip
+        if made.route_error:
+            text = f"the pod cannot reach Services or cluster DNS: {made.route_error}"
+            self._events.record(entry, "Warning", "ServicesUnreachable", text)
         if "dnsConfig" in made.enforces:
             for warning in resolver_of(pod, self._config).warnings:
                 self._events.record(entry, "Warning", *warning)

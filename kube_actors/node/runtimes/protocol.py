@@ -121,7 +121,8 @@ class SandboxStatus:
     """A pod sandbox's state in the runtime; ``created_at`` is in unix seconds.
 
     ``enforces`` names the optional pod features that the runtime enforces for this sandbox.
-    ``former`` holds the IDs of containers from the pod's previous sandboxes.
+    ``former`` holds the IDs of containers from the pod's previous sandboxes. ``route_error``
+    says why the pod reaches neither Services nor DNS, and is empty if it does.
     """
 
     pod_uid: str
@@ -132,6 +133,7 @@ class SandboxStatus:
     created_at: float
     enforces: frozenset[str] = frozenset()
     former: tuple[str, ...] = ()
+    route_error: str = ""
 
     @classmethod
     def of(cls, config: SandboxConfig, state: SandboxState, now: float) -> "SandboxStatus":

@@ -92,16 +92,18 @@ class LogServer:
                 limit_bytes=request.limit_bytes,
                 since=self._actor.clock.now() - request.since_s if request.since_s >= 0 else -1,
             )
-            async with (
-                anyio.create_task_group() as tasks,
-                aclosing(read(query)) as chunks,
-            ):
+            failure = None
+            async with anyio.create_task_group() as tasks:
                 tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
-                with suppress(anyio.BrokenResourceError):
-                    async for chunk in chunks:
-                        await writer.send(LogChunk(Blob(chunk)))
+                try:
+                    with suppress(anyio.BrokenResourceError):
+                        async with aclosing(read(query)) as chunks:
+                            async for chunk in chunks:
+                                await writer.send(LogChunk(Blob(chunk)))
+                except OSError as error:
+                    failure = KubeletRefused("Internal", f"the node cannot read the log: {error}")
                 tasks.cancel_scope.cancel()
-            writer.close()
+            writer.close(failure)
         except KubeletRefused as refusal:
             writer.close(refusal)
         finally:

@@ -21,8 +21,8 @@ _LOOK_S = 0.1
 class CriContainer:
     """The kubelet's record of one container in a CRI engine such as containerd.
 
-    ``id`` is the engine's ID for it. ``path`` is its log file, and ``generation`` counts how often
-    that was rotated. ``faked_exit`` is the exit code and reason of an injected fault.
+    ``id`` is the engine's ID for it. ``path`` is its log file, or behind cri-dockerd a link to
+    Docker's file. ``faked_exit`` is the exit code and reason of an injected fault.
     """
 
     id: str
@@ -30,8 +30,20 @@ class CriContainer:
     status: ContainerStatus
     volumes: Volumes
     path: Path
-    generation: int = 0
     faked_exit: tuple[int, str] | None = None
+    _rotations: int = 0
+    _docker_inode: int = 0
+
+    @property
+    def generation(self) -> int:
+        """The number of times that the log was rotated, by this node or by Docker."""
+        with suppress(OSError):
+            if self.path.is_symlink():
+                inode = self.path.stat().st_ino
+                if self._docker_inode not in (0, inode):
+                    self._rotations += 1
+                self._docker_inode = inode
+        return self._rotations
 
     @property
     def ended(self) -> bool:
@@ -79,10 +91,15 @@ class CriContainer:
         self.status = self.status.exited(code, now, reason, message)
 
     async def rotate(self, engine: Engine) -> None:
-        """Rotate the container's log file if it has exceeded the size limit."""
+        """Rotate the container's log file if it has exceeded the size limit.
+
+        Docker cannot reopen a log, and rotates its files by its own configuration.
+        """
+        if self.path.is_symlink():
+            return
         with suppress(OSError):
             if not self.ended and self.path.stat().st_size > FILE_BYTES_MAX:
                 self.path.replace(self.path.with_suffix(".log.1"))
                 self.path.touch()
-                self.generation += 1
+                self._rotations += 1
                 await engine.call("ReopenContainerLog", self.id)

@@ -169,6 +169,7 @@ message ContainerStatus
   user 18 ContainerUser
 message AboutContainer
   status 1 ContainerStatus
+  info 2 Pair repeated
 message ExecSync
   container_id 1 string
   cmd 2 string repeated

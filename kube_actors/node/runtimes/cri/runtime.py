@@ -1,5 +1,6 @@
 """CRI runtime: manages sandboxes, images, containers and streams through the engine."""
 
+import logging
 import math
 from collections.abc import (
     AsyncGenerator,
@@ -42,6 +43,8 @@ from kube_actors.node.runtimes.protocol import (
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 from kube_actors.serialization import make_private_directory
+
+logger = logging.getLogger(__name__)
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0
@@ -135,8 +138,11 @@ class CriRuntime(BaseRuntime[CriPod]):
         return {each: known[each] for each in container_ids if each in known}
 
     def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes, None]:
-        """Read a container's log from the files that the engine writes."""
-        return read_log(self._containers[container_id], query)
+        """Read a container's log from the files that the engine writes. Raises OSError."""
+        run = self._containers[container_id]
+        if self.name == "docker" and run.status.started_at and not run.path.is_symlink():
+            raise OSError("Docker keeps no log file for it; set Docker's log-driver to json-file")
+        return read_log(run, query)
 
     def image(self, pod_uid: str, image: protocol.ImageSpec) -> ImageStatus:
         """Return an image's cached pull status.
@@ -210,10 +216,16 @@ class CriRuntime(BaseRuntime[CriPod]):
             except EngineError:
                 self._begin(partial(self._end, "Remove", made, pod_uid=config.pod_uid))
                 raise
-            await route_to_services(config, about)
+            route_error = ""
+            try:
+                await route_to_services(self._engine, config, made, about)
+            except OSError as error:
+                route_error = str(error)
+                name = f"{config.namespace}/{config.name}"
+                logger.warning("%s cannot reach Services or DNS: %s", name, error)
         config = evolve(config, ip=about.status.network.text or config.ip)
         status = protocol.SandboxStatus.of(config, protocol.SandboxState.READY, now)
-        status = evolve(status, enforces=configs.ENFORCED)
+        status = evolve(status, enforces=configs.ENFORCED, route_error=route_error)
         if dead := self._pods.get(config.pod_uid):
             self._begin(partial(self._end, "Remove", dead.id))
             status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))

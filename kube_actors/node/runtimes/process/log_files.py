@@ -3,16 +3,18 @@
 ``LogFile`` appends a container's output and wakes its readers; ``read_log`` serves ``kubectl logs``
 (tail, since, timestamps, follow). A full file is rotated and one older file is kept, so a chatty
 container cannot fill the disk. A line longer than 16 kB is split into partial (P) lines, which are
-rejoined on reading.
+rejoined on reading. Docker's format of one JSON object a line is read too, as a kubelet does.
 """
 
 import os
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 import anyio
+import orjson
 from attrs import field
 
 from kube_actors._base.frozen import frozen
@@ -23,15 +25,19 @@ from kube_actors.serialization import make_private_directory, private_opener
 LINE_BYTES_MAX = 16384
 FILE_BYTES_MAX = 10 * 1024 * 1024
 CHUNK_BYTES = 65536
+_READ_BYTES_MAX = 4 * FILE_BYTES_MAX
 _UNWRITTEN_BYTES_MAX = 1024 * 1024
 _APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | getattr(os, "O_NOFOLLOW", 0)
 
 
 class Log(Protocol):
-    """The read interface of a container log; ``generation`` counts its rotations."""
+    """The read interface of a container log."""
 
     path: Path
-    generation: int
+
+    @property
+    def generation(self) -> int:
+        """The number of times that the file has been rotated."""
 
     @property
     def ended(self) -> bool:
@@ -138,9 +144,23 @@ class LogLine:
 
 
 def parse_line(line: bytes) -> LogLine:
-    """Parse one line in CRI log format; raises ValueError if it is malformed."""
+    """Parse one line in CRI's or Docker's log format; raises ValueError if it is malformed."""
+    if line.startswith(b"{"):
+        return _parse_docker_line(line)
     stamp, stream, tag, text = line.split(b" ", 3)
     return LogLine(stamp, stream, tag == b"F", text)
+
+
+def _parse_docker_line(line: bytes) -> LogLine:
+    """Parse a line of Docker's json-file driver, whose text lacks the newline if it is partial."""
+    match orjson.loads(line):
+        case {"log": str(text), "stream": str(stream), "time": str(time)}:
+            # Docker drops trailing zeros, but timestamps are compared as text.
+            seconds, _, fraction = time.removesuffix("Z").partition(".")
+            stamp = f"{seconds}.{fraction:0<9}Z".encode()
+            is_whole = text.endswith("\n")
+            return LogLine(stamp, stream.encode(), is_whole, text.removesuffix("\n").encode())
+    raise ValueError("a line of Docker's log lacks its text, stream or time")
 
 
 class _Renderer:
@@ -158,6 +178,10 @@ class _Renderer:
 
     def selects(self, line: bytes) -> bool:
         # A power failure may have left a damaged line.
+        if line.startswith(b"{"):
+            with suppress(ValueError):
+                return parse_line(line).stamp >= self._since
+            return False
         is_intact = line.count(b" ") >= 3
         return is_intact and (not self._since or line.split(b" ", 1)[0] >= self._since)
 
@@ -187,7 +211,7 @@ async def read_log(log: Log, query: LogQuery) -> AsyncGenerator[bytes, None]:
             await log.wait_changed()
         kept = deque()
         if log.generation != generation:
-            old = log.path.with_suffix(".log.1") if log.generation == generation + 1 else None
+            old = _rotated(log.path) if log.generation == generation + 1 else None
             rest = _read_lines(old, offset)[1] if old is not None else []
             kept.extend(line for line in rest if render.selects(line))
             generation, offset = log.generation, 0
@@ -221,17 +245,28 @@ def _chunks(lines: deque[bytes], render: _Renderer) -> Iterator[bytes]:
 
 
 def _stored(path: Path, render: _Renderer) -> tuple[int, list[bytes]]:
-    older = path.with_suffix(".log.1")
-    lines = _read_lines(older, 0)[1] if older.exists() else []
+    older = _read_lines(_rotated(path), 0)[1]
     offset, newer = _read_lines(path, 0)
-    return offset, [line for line in (*lines, *newer) if render.selects(line)]
+    return offset, [line for line in (*older, *newer) if render.selects(line)]
+
+
+def _rotated(path: Path) -> Path:
+    """Return the previous file of a log. Behind cri-dockerd, ``path`` links to Docker's file."""
+    return Path(f"{os.path.realpath(path)}.1")
 
 
 def _read_lines(path: Path, offset: int) -> tuple[int, list[bytes]]:
-    """Read the complete lines from ``offset`` on; return the next offset and the lines."""
+    """Read the complete lines from ``offset`` on; return the next offset and the lines.
+
+    By default Docker never rotates a log, so only the end of a very long file is read.
+    """
     try:
         with path.open("rb") as file:
-            file.seek(offset)
+            first = os.fstat(file.fileno()).st_size - _READ_BYTES_MAX
+            file.seek(max(offset, first))
+            if first > offset:
+                file.readline()
+                offset = file.tell()
             data = file.read()
     except FileNotFoundError:
         # The container was removed while a slow client was following its log.
