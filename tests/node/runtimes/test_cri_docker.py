@@ -23,7 +23,7 @@ from tests.docker.engine import docker_engine
 from tests.node.real.archives import BUSYBOX
 from tests.node.runtimes.test_bad_engine import serving
 from tests.node.whole import events, pod, run
-from tests.polling import NotYet, eventually
+from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 DOCKER = pb.Version(runtime_name="docker", runtime_version="26.1.5")
@@ -124,3 +124,15 @@ async def test_a_log_that_cannot_be_read_is_an_error_and_not_empty(tmp_path_fact
         await run(cluster, pod("web"))
         with pytest.raises(StatusError, match="log-driver to json-file"):
             await cluster.client.pod("web").logs()
+
+
+@pytest.mark.system
+async def test_the_containers_of_a_dead_sandbox_are_killed_before_it_is_stopped(tmp_path_factory):
+    """Unlike containerd, cri-dockerd leaves them running."""
+    async with serving(tmp_path_factory) as engine, engine.cluster() as cluster:
+        await run(cluster, pod("web", restartPolicy="Never"))
+        engine.asked.clear()
+        engine.answers["ListPodSandbox"] = pb.Listed()
+        await until(lambda: "StopPodSandbox" in engine.asked)
+        stops = [method for method in engine.asked if method.startswith("Stop")]
+    assert stops[:2] == ["StopContainer", "StopPodSandbox"]

@@ -262,12 +262,25 @@ class CriRuntime(BaseRuntime[CriPod]):
         """
         await anyio.sleep(after_s)
         try:
+            if verb == "Stop":
+                await self._kill_containers(sandbox)
             await self._engine.call(f"{verb}PodSandbox", sandbox)
         except EngineError as error:
             if error.code != "NOT_FOUND":
                 self._begin(partial(self._end, verb, sandbox, _AGAIN_S, pod_uid))
         if pod_uid:
             cgroups.remove(pod_uid)
+
+    async def _kill_containers(self, sandbox: str) -> None:
+        """Kill a sandbox's containers, as a kubelet does: cri-dockerd stops only the sandbox."""
+        pod_uids = {uid for uid, pod in self._pods.items() if pod.id == sandbox}
+        for run in list(self._containers.values()):
+            if run.config.pod_uid in pod_uids and not run.ended:
+                try:
+                    await self._engine.call("StopContainer", pb.StopContainer(container_id=run.id))
+                except EngineError as error:
+                    if error.code != "NOT_FOUND":
+                        raise
 
     async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
         """Create a container from the image that its name now resolves to."""
