@@ -12,7 +12,7 @@ from kube_actors.api import Object
 
 @frozen
 class Port:
-    """A named port of a Service or EndpointSlice, for an SRV record.
+    """A port of a Service or EndpointSlice, for an SRV record.
 
     ``protocol`` is in lower case, as in ``_http._tcp``.
     """

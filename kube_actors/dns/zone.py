@@ -134,6 +134,8 @@ class Zone:
             return Answer(exists=False)
         if not self._records.has_namespace(namespace):
             return Answer(exists=False)
+        if kind == "SRV":
+            return Answer(records=(Record(name, "SRV", f"0 100 0 {name}."),))
         return Answer(records=tuple(_addresses(name, kind, (address,))))
 
     def _service(self, name: str, kind: str, inner: list[str], service: ServiceRecord) -> Answer:
@@ -155,8 +157,8 @@ class Zone:
                     )
                 if not addresses:
                     return Answer(exists=False)
-                if not inner and kind == "SRV":
-                    return self._ports(name, kind, service, "", "")
+                if kind == "SRV":
+                    return self._ports(name, kind, service, "", "", *inner)
                 return Answer(records=tuple(_addresses(name, kind, addresses)))
         return Answer(exists=False)
 
@@ -167,28 +169,39 @@ class Zone:
         return Answer(records=(Record(name, "CNAME", f"{target}."),), alias=alias)
 
     def _ports(
-        self, name: str, kind: str, service: ServiceRecord, port: str, protocol: str
+        self,
+        name: str,
+        kind: str,
+        service: ServiceRecord,
+        port: str,
+        protocol: str,
+        hostname: str = "",
     ) -> Answer:
-        """Return a port's SRV records ("" for all named ports) and the targets' addresses."""
+        """Return a port's SRV records and the targets' addresses.
+
+        An empty ``port`` stands for all ports, unnamed ports too. ``hostname`` selects an endpoint.
+        """
         full = f"{service.name}.{service.namespace}.svc.{self.domain}"
         places: list[tuple[str, Port, tuple[str, ...]]]
-        if service.headless:
+        if service.headless or hostname:
             places = [
                 (f"{host.name}.{full}", each, (host.address,))
                 for host, ports in self._endpoints(service)
                 for each in ports
+                if hostname in ("", host.name)
             ]
         else:
             places = [(full, each, service.addresses) for each in service.ports]
         places = [
             place
             for place in places
-            if place[1].name and port in ("", place[1].name) and protocol in ("", place[1].protocol)
+            if port in ("", place[1].name) and protocol in ("", place[1].protocol)
         ]
         if not places and port:
             return Answer(exists=False)
         if kind not in ("SRV", "ANY"):
-            return Answer()
+            targets = dict.fromkeys(address for *_, addresses in places for address in addresses)
+            return Answer(records=tuple(_addresses(name, kind, targets)))
         weight = max(1, 100 // max(1, len(places)))
         records = (
             Record(name, "SRV", f"0 {weight} {each.number} {host}.") for host, each, _ in places

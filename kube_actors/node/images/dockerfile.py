@@ -23,6 +23,7 @@ _HERE_DOCUMENT: Final = re.compile(
 )
 _HIDDEN: Final = "\0"
 """Stands for a dollar sign that begins no variable."""
+_PORTS: Final = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?")
 _SHELL: Final = ("/bin/sh", "-c")
 _ESCAPE: Final = re.compile(r"(?:#\s*\w+\s*=.*\n)*?#\s*escape\s*=\s*([`\\])", re.IGNORECASE)
 
@@ -94,7 +95,9 @@ def _apply(
         case "ENV" if "=" in words[0]:
             stage.env |= {key: value for key, _, value in (w.partition("=") for w in words)}
         case "ENV":
-            stage.env[words[0]] = " ".join(words[1:])
+            # In this older form the value is the rest of the line, with its own spaces.
+            value = "".join(rest.split(None, 1)[1:])
+            stage.env[words[0]] = "".join(_words(_escape_spaces(value), variables))
         case "WORKDIR":
             stage.working_dir = _absolute(stage, " ".join(words))
         case "USER":
@@ -102,7 +105,8 @@ def _apply(
         case "STOPSIGNAL":
             stage.stop_signal = words[0]
         case "EXPOSE":
-            stage.ports |= {int(found[0]) for w in words if (found := re.match(r"[0-9]{1,5}", w))}
+            for found in filter(None, map(_PORTS.match, words)):
+                stage.ports |= set(range(int(found[1]), int(found[2] or found[1]) + 1))
         case "COPY" | "ADD":
             listed = _json_list(re.sub(r"^(--\S+\s+)*", "", rest))
             paths = [_expand(_hide_escaped(each), variables) for each in listed or ()]
@@ -178,6 +182,15 @@ def _words(text: str, variables: Mapping[str, str]) -> list[str]:
     except ValueError:
         words = text.split()
     return [_expand(word, variables) for word in words]
+
+
+def _escape_spaces(text: str) -> str:
+    """Put a backslash before each space that is neither quoted nor escaped."""
+
+    def escape(found: re.Match[str]) -> str:
+        return f"\\{found[0]}" if found[0].isspace() else found[0]
+
+    return re.sub(rf"{_QUOTED.pattern}|\s", escape, text)
 
 
 def _hide_escaped(text: str) -> str:
