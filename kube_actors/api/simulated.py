@@ -29,7 +29,11 @@ _INGRESS_V4, _INGRESS_V6 = IPv4Address("241.0.0.0"), IPv6Address("2001:db8::")
 
 
 def is_remote(address: str) -> bool:
-    """Return whether a string is an IP address to which traffic may leave this machine."""
+    """Return whether a string is an IP address to which traffic may leave this machine.
+
+    A private address always counts. Only ``outbound.is_in_namespaces`` knows whether it belongs to
+    the namespace network of a running cluster.
+    """
     if address.startswith("127."):
         return False
     try:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
+    from kube_actors.campaign.addresses import prefer_private
     from kube_actors.campaign.checks import Check, check_failure, find_unknown_name, read_checks
     from kube_actors.campaign.corpus import Corpus, State
     from kube_actors.campaign.exemptions import (
@@ -31,6 +32,7 @@ else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
         {
+            "kube_actors.campaign.addresses": ["prefer_private"],
             "kube_actors.campaign.checks": [
                 "Check",
                 "check_failure",
@@ -89,6 +91,7 @@ __all__ = [
     "helm_environment",
     "minimize",
     "parse_seeds",
+    "prefer_private",
     "read_checks",
     "resource_problem",
     "run_in_order",

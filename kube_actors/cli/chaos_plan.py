@@ -46,8 +46,9 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     ),
     "--pod-network": (
         "For real pods, namespaces lets network faults reach their traffic [default: namespaces "
-        "on skipped time, else loopback].",
-        {"type": click.Choice(["loopback", "namespaces"])},
+        "on skipped time, else loopback]. Its addresses are private unless your files name "
+        "240.0.0.0/8; private and reserved insist on either kind.",
+        {"type": click.Choice(["loopback", "namespaces", "private", "reserved"])},
     ),
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
@@ -233,7 +234,7 @@ def _check_choice(
     if choice.time == "virtual" and real:
         path = "--runtime" if options["runtime"] else options["config"]
         raise ValueError(f"{path}: the runtime {real[0]} needs --real-time or --skip-idle")
-    if choice.time == "virtual" and options["pod_network"] == "namespaces":
+    if choice.time == "virtual" and options["pod_network"] not in (None, "loopback"):
         raise ValueError(
             "--pod-network needs --real-time or --skip-idle: simulated pods have their own network"
         )

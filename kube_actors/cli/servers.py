@@ -49,10 +49,11 @@ _CLUSTER_SECTIONS: Final = {
 )
 @click.option(
     "--pod-network",
-    type=click.Choice(["loopback", "namespaces", "auto"]),
+    type=click.Choice(["loopback", "namespaces", "private", "reserved", "auto"]),
     default="loopback",
     show_default=True,
     help="Give pods loopback addresses, or their own network namespaces with nftables; "
+    "private: namespaces with RFC 1918 addresses; reserved: with addresses in 240.0.0.0/8; "
     "auto: namespaces where this machine can.",
 )
 @click.option(

@@ -9,7 +9,7 @@ The checks ``always`` and ``eventually`` are here too.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.compat_hooks import old_names
-from kube_actors.cluster.addresses import NoFreeBlock, claim_block
+from kube_actors.cluster.addresses import NoFreeBlock, claim_block, hosts_and_subnets_in
 from kube_actors.cluster.checks import Condition
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import (
@@ -20,6 +20,7 @@ from kube_actors.cluster.config import (
     Isolation,
     NodeSpec,
     PodNetworkName,
+    PreferPrivate,
     RuntimeName,
     Timings,
 )
@@ -86,6 +87,7 @@ __all__ = [
     "NotReady",
     "NotRunning",
     "PodNetworkName",
+    "PreferPrivate",
     "PythonImage",
     "RuntimeName",
     "SpawnedActor",
@@ -111,6 +113,7 @@ __all__ = [
     "check_kubeconfig",
     "in_kubeconfig",
     "has_one_cluster",
+    "hosts_and_subnets_in",
     "write_kubeconfig",
 ]
 

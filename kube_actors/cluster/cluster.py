@@ -37,6 +37,7 @@ from kube_actors.cluster.config import (
     Isolation,
     NodeSpec,
     PodNetworkName,
+    PreferPrivate,
     RuntimeName,
     Timings,
     node_specs,
@@ -115,7 +116,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
         pod_network: "loopback", "namespaces" for separate network namespaces, or "auto" for
-            namespaces where the machine and the nodes allow them.
+            namespaces where the machine and the nodes allow them. "private" is namespaces with
+            RFC 1918 addresses, and "reserved" with addresses in 240.0.0.0/8, the default.
         ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
@@ -179,7 +181,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         admission_plugins: Sequence[str] = (),
         scheduler: SchedulerConfiguration | bool | None = None,
         dns: bool = True,
-        pod_network: PodNetworkName = "loopback",
+        pod_network: PodNetworkName | PreferPrivate = "loopback",
         ip_family: IpFamily = "ipv4",
         stages: Any = None,
         controllers: Sequence[CustomController | str] = (),
@@ -197,6 +199,9 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
         commands, programs = split_images(images, specs)
+        preference = None
+        if isinstance(pod_network, PreferPrivate):
+            preference, pod_network = pod_network, pod_network.network
         self.config = config = ClusterConfig(
             masters=masters,
             nodes=specs,
@@ -221,6 +226,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
             local_images=local_images,
+            prefer_private=preference,
         )
         store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()
         self._plan = plan_cluster(config, programs, store, network, clock, ready_timeout_s, stages)

@@ -13,7 +13,7 @@ from kube_actors._base.lazy import lazy_exports
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.packet_counts import start_counting, stop_counting
-from kube_actors.network.tools import NoNetwork
+from kube_actors.network.tools import NoNetwork, describe_host_network
 from kube_actors.network.veth_link import tether
 
 if TYPE_CHECKING:
@@ -31,6 +31,7 @@ __all__ = [
     "PacketRule",
     "socket_family",
     "forward_delayed",
+    "describe_host_network",
     "family_of",
     "ClusterNetwork",
     "HostPort",

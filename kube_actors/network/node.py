@@ -226,9 +226,13 @@ class NodeNetwork:
         inside = ["link set lo up", "link set eth0 up"]
         if family_of(self.address) == "ip":
             outside.append(f"route replace {below[1]} dev {link} src {above[1]}")
+            # As in kind, a pod has the netmask of its node's pod CIDR, but reaches its neighbours
+            # through the node. MySQL Group Replication derives its allowlist from that netmask.
+            is_pod = above[0] == self.number
+            prefix_length = self.pod_cidr.partition("/")[2] if is_pod else "32"
             inside += (
-                *(_OWN_LOOPBACK if above[0] == self.number else ()),
-                f"address add {below[1]}/32 dev eth0",
+                *(_OWN_LOOPBACK if is_pod else ()),
+                f"address add {below[1]}/{prefix_length} dev eth0 noprefixroute",
                 *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
                 f"route add {self._balancers} via {above[1]} src {below[1]} table local",
             )

@@ -1,6 +1,7 @@
 """Find and run the networking tools (``ip``, ``nft``, ``tc``, ``nsenter``, ``conntrack``)."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from functools import partial
 
 from kube_actors.actor.loop import run_in_thread
@@ -27,4 +28,16 @@ async def run_tool(name: str, argv: Sequence[str], lines: Iterable[str]) -> str:
     done = await run_in_thread(work)
     if done.returncode:
         raise OSError(f"{name}: {' '.join(done.stderr.decode(errors='replace').split())[:300]}")
-    return done.stdout.decode()
+    return done.stdout.decode(errors="replace")
+
+
+async def describe_host_network() -> str:
+    """Return this machine's IPv4 addresses, routes and routing rules, as ``ip`` prints them.
+
+    All tables are read, because VPNs keep their routes outside the main one. Raises OSError.
+    """
+    command = (find_tools("ip")["ip"], "-4", "-batch", "-")
+    text = await run_tool("ip", command, ("address show", "route show table all"))
+    with suppress(OSError):  # The kernel may lack policy routing.
+        text += await run_tool("ip", command, ("rule show",))
+    return text

@@ -20,6 +20,7 @@ from kube_actors.outbound.routes import (
     connect_udp,
     connect_within,
     connection_error_reason,
+    is_in_namespaces,
 )
 
 __all__ = [
@@ -35,6 +36,7 @@ __all__ = [
     "connect_within",
     "connection_error_reason",
     "guard_addresses",
+    "is_in_namespaces",
     "is_plaintext",
     "unverified_tls",
 ]

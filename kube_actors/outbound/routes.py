@@ -1,7 +1,7 @@
 """Outgoing connections, and the routing table that picks the namespace for each socket.
 
 The table is process-wide. That is safe because no two clusters on a host share addresses, and they
-come from a range that nothing else uses.
+come from a range that the machine does not use.
 """
 
 import errno
@@ -24,6 +24,18 @@ HOMES: dict[str, Callable[[int], socket.socket]] = {}
 _HEAD_START_S = 0.25
 
 
+def is_in_namespaces(address: str) -> bool:
+    """Check whether connections to an IP address start in a cluster's network namespaces.
+
+    Such an address is real and stays on this machine, even if it is in a private range.
+    """
+    try:
+        parsed = ip_address(address)
+    except ValueError:
+        return False
+    return any(parsed in cidr for cidr in tuple(ROUTES))
+
+
 def _socket_for(host: str, kind: int) -> socket.socket | None:
     with suppress(ValueError):
         fitting = (each for each in tuple(ROUTES) if ip_address(host) in each)
@@ -38,7 +50,7 @@ async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStre
     object. ``guarded=False`` skips that check. It is for addresses from the cluster's own
     configuration, which must stay reachable whatever API objects exist.
     """
-    if guarded:
+    if guarded and not is_in_namespaces(host):
         check_destination(host)
     try:
         family = socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET
@@ -124,7 +136,8 @@ async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
 
     Raises OSError.
     """
-    check_destination(host)
+    if not is_in_namespaces(host):
+        check_destination(host)
     family, address = (await resolve(host, port))[0]
     made = _socket_for(host, socket.SOCK_DGRAM) or socket.socket(family, socket.SOCK_DGRAM)
     try:

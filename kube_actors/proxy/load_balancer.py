@@ -1,8 +1,8 @@
 """Load balancer that exposes LoadBalancer Services and node ports to the host.
 
 Ingress IPs come from the cluster's block of loopback addresses and need no allocation: the cluster
-IP 240.N.x.y maps to 127.N.x.y. Services that already have loopback addresses are reached at those.
-Loopback has a single IPv6 address, so IPv6 Services are also reached over IPv4.
+IP 240.N.x.y or 10.N.x.y maps to 127.N.x.y. Services that already have loopback addresses are
+reached at those. Loopback has a single IPv6 address, so IPv6 Services are also reached over IPv4.
 """
 
 import math

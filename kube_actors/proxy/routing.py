@@ -6,7 +6,7 @@ node's pods. Topology hints apply if every ready endpoint has them and one names
 (KEP-2433). Headless and ExternalName Services have no route.
 """
 
-from collections.abc import Container, Iterable
+from collections.abc import Callable, Container, Iterable
 from operator import attrgetter
 
 import attrs
@@ -169,12 +169,21 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
     )
 
 
-def without_simulated(endpoint_slice: SliceInfo, cni_nodes: Container[str]) -> SliceInfo:
+def without_simulated(
+    endpoint_slice: SliceInfo,
+    cni_nodes: Container[str],
+    is_real: Callable[[str], bool] = lambda address: False,
+) -> SliceInfo:
     """Return an EndpointSlice without its simulated pods, which cannot receive traffic.
 
     ``cni_nodes`` names the nodes that use a CRI engine's network; their pods are real and stay.
+    So do the pods for whose address ``is_real`` is true.
     """
-    real = (e for e in endpoint_slice.endpoints if not e.needs_cni or e.node in cni_nodes)
+    real = (
+        endpoint
+        for endpoint in endpoint_slice.endpoints
+        if not endpoint.needs_cni or endpoint.node in cni_nodes or is_real(endpoint.address)
+    )
     return attrs.evolve(endpoint_slice, endpoints=tuple(real))
 
 

@@ -7,6 +7,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.api import CNI_LABEL, Object, untwinned
 from kube_actors.client import Client, Informer
+from kube_actors.outbound import is_in_namespaces
 from kube_actors.proxy.health import Health
 from kube_actors.proxy.routing import (
     Frontend,
@@ -84,10 +85,10 @@ class RoutingTable:
         for service in self._services.values():
             if (key := (service.namespace, service.name)) not in self._made:
                 listed = self._slices.indexed("service", "/".join(key))
-                slices = {key: [without_simulated(each, cni_nodes) for each in listed]}
+                real = [without_simulated(each, cni_nodes, is_in_namespaces) for each in listed]
                 self._made[key] = make_routes(
                     (service,),
-                    slices,
+                    {key: real},
                     node=self._node,
                     node_address=self._address,
                     zone=zone,

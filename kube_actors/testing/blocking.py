@@ -34,6 +34,7 @@ from kube_actors.cluster import (
     Isolation,
     NotRunning,
     PodNetworkName,
+    PreferPrivate,
     RuntimeName,
 )
 from kube_actors.host import keep_on_fork
@@ -85,7 +86,7 @@ class BlockingCluster(BlockingVerbs):
             backend: Backend = ...,
             runtime: RuntimeName = ...,
             isolation: Isolation = ...,
-            pod_network: PodNetworkName = ...,
+            pod_network: PodNetworkName | PreferPrivate = ...,
             ip_family: IpFamily = ...,
             **options: Any,
         ) -> None: ...

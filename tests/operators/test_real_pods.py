@@ -38,6 +38,7 @@ spec: {containers: [{name: server, image: "site:1"}]}
 CALLER = f"""
 k() {{ {KUBECTL} --cache-dir=$KUBECONFIG.cache "$@"; }}
 address=$(k wait --for=condition=Ready pod/site -o jsonpath={{.status.podIP}})
+case $address in 10.*|172.*|192.168.*) ;; *) exit 1;; esac
 sleep 13
 calls="$(k exec site -- whoami) $(k exec site -- echo real) $(busybox wget -qO- idp.example)"
 k create configmap report --from-literal "state=$calls $(busybox wget -qO- $address/cgi-bin/init)"

@@ -17,6 +17,8 @@ from kube_actors.api import Object, ip_family, ipv6_counterpart, stacked, untwin
 
 _BLOCKS = (IPv4Network("127.0.0.0/8"), IPv4Network("240.0.0.0/8"))
 """A cluster with real pods takes its addresses from a /16 within one of these networks."""
+_REAL_SERVICES = 1 << 12
+"""The size of the Service CIDR at the start of that /16. It identifies a block that is private."""
 _SIMULATED = (IPv4Network("10.1.0.0/16"), IPv4Network("10.64.0.0/10"))
 """The addresses of simulated nodes and of their pods."""
 _STATIC = 16
@@ -52,9 +54,10 @@ class Move:
         """Check whether an address or CIDR was assigned by the store's previous cluster."""
         if (found := _ipv4(address)) is None:
             return False
-        if _block(address) is None:
-            return any(found in each for each in _SIMULATED)
-        return _block(address) != _block(self.ranges[0]) or not self.range_of(ip_family(address))
+        former, own = _block(self.former), _block(self.ranges[0])
+        if own is not None and found in own:
+            return not self.range_of(ip_family(address))
+        return any(found in each for each in (*_BLOCKS, *_SIMULATED, former or ()))
 
     def translated(self, address: str) -> str:
         """Translate a user-written IP address from the former cluster's range to this cluster's.
@@ -78,11 +81,13 @@ def _ipv4(address: str) -> IPv4Address | None:
     return None
 
 
-def _block(address: str) -> IPv4Network | None:
-    found = _ipv4(address)
-    if found is None or not any(found in each for each in _BLOCKS):
+def _block(service_cidr: str) -> IPv4Network | None:
+    """Return the /16 of the cluster with this Service CIDR, or None if its pods are not real."""
+    if (found := _ipv4(service_cidr)) is None:
         return None
-    return IPv4Network((found, 16), strict=False)
+    block = IPv4Network((found, 16), strict=False)
+    is_real = found == block[0] and ip_network(service_cidr).num_addresses == _REAL_SERVICES
+    return block if is_real or any(found in each for each in _BLOCKS) else None
 
 
 def cluster_ips(service: Object) -> list[str]:

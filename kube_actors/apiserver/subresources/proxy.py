@@ -47,7 +47,7 @@ from kube_actors.apiserver.webhooks import (
     choose_endpoint,
 )
 from kube_actors.client import ReadPods
-from kube_actors.outbound import unverified_tls
+from kube_actors.outbound import is_in_namespaces, unverified_tls
 
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")
@@ -124,7 +124,7 @@ def _of_pod(call: Call, pod: Object, port: str) -> _Place:
     if node is None or not _belongs(address, node.decode()):
         raise errors.bad_request("address not allowed")
     number = _number(port) if port else (ports or [80])[0]
-    if is_simulated_pod(address, node.labels):
+    if is_simulated_pod(address, node.labels) and not is_in_namespaces(address):
         raise _simulated(f"pod {call.namespace}/{pod['metadata']['name']}")
     return _Place(address, number, with_port(address, number), False)
 
@@ -173,7 +173,7 @@ def _of_node(call: Call, node: Object, port: str) -> _Place:
     if not addresses:
         raise errors.service_unavailable(f'no address is known for node "{call.name}"')
     number = _number(port)
-    if is_simulated_node(addresses[0], node["metadata"]):
+    if is_simulated_node(addresses[0], node["metadata"]) and not is_in_namespaces(addresses[0]):
         raise _simulated(f"node {node['metadata']['name']}")
     return _Place(addresses[0], number, with_port(addresses[0], number), False)
 

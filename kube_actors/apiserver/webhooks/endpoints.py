@@ -12,6 +12,7 @@ from kube_actors.apiserver.cache import Entry, WatchCache
 from kube_actors.apiserver.webhooks.failures import WebhookFailed
 from kube_actors.apiserver.webhooks.hook import ServiceReference
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
+from kube_actors.outbound import is_in_namespaces
 
 _SERVICE_LABEL = "kubernetes.io/service-name"
 _ROUTED = ("ClusterIP", "LoadBalancer", "NodePort")
@@ -74,6 +75,8 @@ def is_simulated(cache: WatchCache, namespace: str, endpoint: Object) -> bool | 
     """
     address = endpoint["addresses"][0]
     if (endpoint.get("targetRef") or {}).get("kind") != "Pod" or not is_remote(address):
+        return False
+    if is_in_namespaces(address):
         return False
     pod = cache.resource("", "pods").get(*_pod_of(namespace, endpoint))
     node = cache.resource("", "nodes").get(

@@ -9,10 +9,11 @@ from anyio.abc import TaskStatus
 
 from kube_actors.api import Object
 from kube_actors.api.storage import DISK_PROVISIONER
-from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, name_of
+from kube_actors.campaign import prefer_private
+from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, Plan, name_of
 from kube_actors.chaos.record import NoDisks, SparedVolume
-from kube_actors.client import Client
-from kube_actors.cluster import Cluster, NodeSpec
+from kube_actors.client import Client, objects_of
+from kube_actors.cluster import Cluster, NodeSpec, PodNetworkName, PreferPrivate
 from kube_actors.host import has_other_ids, is_real_root
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
@@ -25,6 +26,12 @@ _WRITE_BACK_S: Final = 30.0
 def real_nodes(cluster: Cluster) -> list[NodeSpec]:
     """Return the nodes whose pods are processes or containers."""
     return [node for node in cluster.config.nodes if node.runtime != "simulated"]
+
+
+def pod_network_of(plan: Plan, network: PodNetworkName) -> PodNetworkName | PreferPrivate:
+    """Return the cluster's ``pod_network``, given the addresses that the plan names."""
+    inputs = (plan.always, plan.expect, plan.schedule, plan.probes, plan.write_check, plan.charts)
+    return prefer_private(network, objects_of(plan.manifests), inputs, plan.cluster.get("images"))
 
 
 def lacks_of(cluster: Cluster) -> dict[str, str]:

@@ -68,6 +68,7 @@ from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import (
     lacks_of,
     pod_faults,
+    pod_network_of,
     real_nodes,
     spared_volumes,
     use_disks,
@@ -143,6 +144,8 @@ class ChaosRun(ClusterRun[Record]):
         arguments = self._cluster_arguments()
         if ours := [*chart_admission(self._plan), *self._storage.admission()]:
             arguments["admission"] = [*ours, *arguments.get("admission", ())]
+        if self._plan.real_time:
+            arguments["pod_network"] = pod_network_of(self._plan, arguments["pod_network"])
         return Cluster(**arguments)
 
     def _cluster_arguments(self) -> dict[str, Any]:
@@ -179,6 +182,8 @@ class ChaosRun(ClusterRun[Record]):
     async def set_up(self) -> None:
         """Apply the manifests, and wait until they are ready."""
         plan, cluster = self._plan, self.cluster
+        if cluster.wiring.address_note:
+            self._notes.append(Notice(cluster.wiring.address_note))
         self._mirror, self._dialer = cluster.mirror(), Dialer(cluster)
         lag_s = cluster.config.timings.endpoint_lag_s
         self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))

@@ -80,7 +80,7 @@ def _skipping(machine: Machine, pod_network: PodNetworkName | None, why: str) ->
         pod_network = "loopback" if obstacle else "namespaces"
         notes += [f"network faults do not reach the pods' traffic: {obstacle}"] * bool(obstacle)
     assert pod_network is not None
-    network = "the namespace network" if pod_network == "namespaces" else "the loopback network"
+    network = "the loopback network" if pod_network == "loopback" else "the namespace network"
     because = f", because {why}" * bool(why)
     flags = ("--skip-idle", "--pod-network", pod_network)
     if obstacle := machine.skipping_obstacle():

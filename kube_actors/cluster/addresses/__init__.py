@@ -22,6 +22,7 @@ from kube_actors.cluster.addresses.plan import (
     hold_block,
     real_plan,
 )
+from kube_actors.cluster.addresses.private import hosts_and_subnets_in
 from kube_actors.cluster.addresses.wiring import PodNetwork, open_pod_network
 
 __all__ = [
@@ -39,6 +40,7 @@ __all__ = [
     "pods_dns",
     "real_plan",
     "hold_block",
+    "hosts_and_subnets_in",
     "run_api_endpoint",
     "shared_socket",
     "open_pod_network",

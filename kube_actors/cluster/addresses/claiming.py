@@ -1,8 +1,9 @@
 """Reserve a block of the host's loopback addresses for the lifetime of a cluster."""
 
 import logging
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from ipaddress import IPv4Network
 from pathlib import Path
 from random import Random
 
@@ -10,23 +11,31 @@ from kube_actors.cluster.addresses.plan import (
     SIMULATED_PLAN,
     AddressPlan,
     BlockClaim,
+    NoFreeBlock,
     claim_block,
     hold_block,
     real_plan,
 )
+from kube_actors.cluster.addresses.private import free_private_blocks
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.directory import read_stored_number, store_number
 
 logger = logging.getLogger(__name__)
 
 # 240.0.0.0/4 is reserved, and Linux routes it: no real host has such an address.
-_FIRST = {"loopback": 127, "namespaces": 240}
+_RESERVED = 240
+_LOOPBACK = 127
+NO_PRIVATE_BLOCK = "this machine, your files or other clusters use every block of private addresses"
 
 
 @contextmanager
-def claimed_plan(config: ClusterConfig, seed: int, network: str) -> Iterator[AddressPlan]:
+def claimed_plan(
+    config: ClusterConfig, seed: int, network: str, used: Collection[IPv4Network] = ()
+) -> Iterator[AddressPlan]:
     """Reserve a /16 of addresses on this host, and yield the cluster's CIDRs within it.
 
+    ``network`` is "loopback", "reserved" or "private". A new private block overlaps nothing in
+    ``used``; if there is none, a reserved block replaces it unless the configuration insists.
     The range recorded in the data directory is reused if it is free. Nothing is reserved if all
     nodes are simulated. Raises NoFreeBlock.
     """
@@ -38,14 +47,22 @@ def claimed_plan(config: ClusterConfig, seed: int, network: str) -> Iterator[Add
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
-    # Stored Services keep their addresses, so reuse the previous block.
-    kept = read_stored_number(config.data_dir, "block")
-    first = _FIRST[network]
-    if stored_network(config.data_dir) not in ("", network):
+    stored = _stored_block(config.data_dir)
+    if stored and (stored[0] == _LOOPBACK) != (network == "loopback"):
         raise InvalidConfig(f"{config.data_dir} was made with the other pod network: use that one")
-    claim = _claim(kept, seed)
+    # Stored Services keep their addresses, so reuse the previous block.
+    if stored and (claim := _reclaim(stored)):
+        first = stored[0]
+        if network == "private" and stored not in free_private_blocks(used):
+            logger.warning(
+                "the stored addresses in %d.%d.0.0/16 now overlap a network of this machine, which "
+                "the cluster cannot reach: start with an empty data directory to get others",
+                *stored,
+            )
+    else:
+        first, claim = _claim_new(config, seed, network, used)
     try:
-        if claim.block != kept:
+        if (first, claim.block) != stored:
             if network != "loopback":
                 store_number(config.data_dir, "network", first)
             store_number(config.data_dir, "block", claim.block)
@@ -55,11 +72,28 @@ def claimed_plan(config: ClusterConfig, seed: int, network: str) -> Iterator[Add
 
 
 def stored_network(data_dir: Path | None) -> str:
-    """Return the pod network of a data directory's addresses, or "" if it has none yet."""
-    if read_stored_number(data_dir, "block") is None:
+    """Return "loopback", "reserved" or "private" for a data directory; "" if it is new."""
+    if (stored := _stored_block(data_dir)) is None:
         return ""
-    is_apart = read_stored_number(data_dir, "network") == _FIRST["namespaces"]
-    return "namespaces" if is_apart else "loopback"
+    return {_LOOPBACK: "loopback", _RESERVED: "reserved"}.get(stored[0], "private")
+
+
+def address_kind(config: ClusterConfig) -> str:
+    """Return whether the namespace network should have "private" or "reserved" addresses."""
+    stored, preference = stored_network(config.data_dir), config.prefer_private
+    is_explicit = config.pod_network in ("private", "reserved")
+    if stored in ("private", "reserved"):
+        if is_explicit and stored != config.pod_network:
+            logger.warning(
+                "%s keeps its %s addresses: start with an empty data directory to get %s ones",
+                config.data_dir,
+                stored,
+                config.pod_network,
+            )
+        return stored
+    if is_explicit:
+        return config.pod_network
+    return "private" if preference and not preference.reserved_mention else "reserved"
 
 
 def forget_network(data_dir: Path | None) -> None:
@@ -69,15 +103,36 @@ def forget_network(data_dir: Path | None) -> None:
             (data_dir / name).unlink(missing_ok=True)
 
 
-def _claim(kept: int | None, seed: int) -> BlockClaim:
-    """Reserve the previous block, or else a free one; the API servers then migrate the
-    addresses.
-    """
-    if kept is not None:
-        try:
-            return hold_block(kept)
-        except OSError:
-            logger.warning(
-                "another cluster holds 127.%d.0.0/16: the stored Services get new addresses", kept
-            )
-    return claim_block(Random(seed).randrange(200))
+def _stored_block(data_dir: Path | None) -> tuple[int, int] | None:
+    """Return the first two octets of a data directory's addresses, or None if it has none yet."""
+    if (second := read_stored_number(data_dir, "block")) is None:
+        return None
+    return read_stored_number(data_dir, "network") or _LOOPBACK, second
+
+
+def _claim_new(
+    config: ClusterConfig, seed: int, network: str, used: Collection[IPv4Network]
+) -> tuple[int, BlockClaim]:
+    """Reserve a free block, and return its first octet with the reservation."""
+    start = Random(seed).randrange(200)
+    if network == "private":
+        avoided = config.prefer_private.avoided if config.prefer_private else ()
+        for first, second in free_private_blocks((*used, *avoided), start):
+            with suppress(OSError):
+                return first, hold_block(second)
+    claim = claim_block(start)
+    if network == config.pod_network == "private":
+        claim.close()
+        raise NoFreeBlock(f'{NO_PRIVATE_BLOCK}: free one, or use the pod network "reserved"')
+    return _LOOPBACK if network == "loopback" else _RESERVED, claim
+
+
+def _reclaim(stored: tuple[int, int]) -> BlockClaim | None:
+    """Reserve a data directory's block. If it is taken, the API servers migrate the addresses."""
+    try:
+        return hold_block(stored[1])
+    except OSError:
+        logger.warning(
+            "another cluster holds 127.%d.0.0/16: the stored Services get new addresses", stored[1]
+        )
+        return None

@@ -2,8 +2,9 @@
 
 On Linux any 127.x.y.z can be bound without setup. A cluster whose pods are real processes takes a
 free block 127.N.0.0/16 and reserves it with a bound socket, so clusters on one host never collide
-and a killed process releases its block. Nobody connects to simulated pods, so a simulated cluster
-uses 10.0.0.0/8 and reserves nothing.
+and a killed process releases its block. The namespace network reserves the same block, and replaces
+its first octet. Nobody connects to simulated pods, so a simulated cluster uses 10.0.0.0/8 and
+reserves nothing.
 """
 
 import errno
@@ -39,6 +40,12 @@ class AddressPlan:
     pods_from: str
     pods_prefix: int
     real: bool
+
+    @property
+    def block(self) -> str:
+        """The /16 that holds all addresses of a real plan."""
+        block = str(ipaddress.IPv4Network((self.pods_from, 16), strict=False))
+        return ipv6_counterpart(block) if self.ipv6 else block
 
     @property
     def api_address(self) -> str:

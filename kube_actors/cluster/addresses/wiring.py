@@ -15,7 +15,13 @@ from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
-from kube_actors.cluster.addresses.claiming import claimed_plan, forget_network, stored_network
+from kube_actors.cluster.addresses.claiming import (
+    NO_PRIVATE_BLOCK,
+    address_kind,
+    claimed_plan,
+    forget_network,
+    stored_network,
+)
 from kube_actors.cluster.addresses.dns import (
     apply_with_retry,
     dns_sockets,
@@ -28,7 +34,8 @@ from kube_actors.cluster.addresses.host_access import (
     check_host_access,
     host_listeners,
 )
-from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
+from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan, NoFreeBlock
+from kube_actors.cluster.addresses.private import machine_networks
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.controllers import LOAD_BALANCER
@@ -73,7 +80,8 @@ class PodNetwork:
     appended to the names of the DNS and load balancer actors, to keep them unique when each master
     process runs its own. ``fallback_reason`` says why the network "auto" is on loopback.
     ``hosts`` maps the names under which pods reach the machine to their address. ``balances`` is
-    false if the controller for LoadBalancer Services is switched off.
+    false if the controller for LoadBalancer Services is switched off. ``address_note`` says why a
+    cluster that prefers private addresses has none.
     """
 
     plan: AddressPlan
@@ -88,6 +96,7 @@ class PodNetwork:
     hosts: dict[str, str] = Factory(dict)
     host_listeners: dict[int, socket.socket] = Factory(dict)
     balances: bool = True
+    address_note: str = ""
     _launch_dns: Callable[[], object] = lambda: None
     _enforcing: anyio.Event = Factory(anyio.Event)
     _asked: anyio.Event = Factory(anyio.Event)
@@ -244,10 +253,15 @@ async def _choose_network(
         wanted, reason = stored, "the data directory was made with it"
     if wanted != "loopback":
         async with AsyncExitStack() as attempt:
-            plan = attempt.enter_context(claimed_plan(config, seed, "namespaces"))
-            wiring = PodNetwork(plan, api, config.dual_stack)
+            kind = address_kind(config)
             try:
+                used = await machine_networks() if kind == "private" else set()
+                plan = attempt.enter_context(claimed_plan(config, seed, kind, used))
+                note = _address_note(config, plan)
+                wiring = PodNetwork(plan, api, config.dual_stack, address_note=note)
                 await _build(wiring, config, attempt)
+            except NoFreeBlock:
+                raise
             except OSError as error:
                 lack = await run_in_thread(NFTABLES.lack)
                 reason = str(lack._replace(reason=str(error)) if lack else error)
@@ -259,6 +273,14 @@ async def _choose_network(
         forget_network(config.data_dir)
     plan = stack.enter_context(claimed_plan(config, seed, "loopback"))
     return PodNetwork(plan, api, config.dual_stack, fallback_reason=reason)
+
+
+def _address_note(config: ClusterConfig, plan: AddressPlan) -> str:
+    if config.prefer_private is None or not plan.pods_from.startswith("240."):
+        return ""
+    mention = config.prefer_private.reserved_mention
+    reason = f"the input names {mention}" if mention else NO_PRIVATE_BLOCK
+    return f"pods have addresses in 240.0.0.0/8, which are not private, because {reason}"
 
 
 async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStack) -> None:
@@ -277,7 +299,8 @@ async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStac
             node = NodeNetwork(fabric, plan.node_address(number), plan.pod_cidr(number), balancers)
             await wiring.nodes.setdefault(spec.name, node).open()
     await try_nftables(next(iter(wiring.nodes.values())))
-    fabric.route(plan.nodes, fabric.number)
+    # The whole block, so that no connection to an unassigned address leaves the machine.
+    fabric.route(plan.block, fabric.number)
     fabric.route_services(plan.services, [node.number for node in wiring.nodes.values()])
     door = stack.enter_context(fabric.socket(fabric.number, socket.SOCK_STREAM))
     wiring.api = (fabric.address, _API_PORT)

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from ipaddress import ip_address
+from ipaddress import IPv4Network, ip_address
 from pathlib import Path
 from typing import Any, Literal, get_args
 
@@ -30,8 +30,23 @@ from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.serialization import expand_home, warn_caller
 
 MASTER_COUNTS = (1, 3, 5)
-PodNetworkName = Literal["loopback", "namespaces", "auto"]
+PodNetworkName = Literal["loopback", "namespaces", "private", "reserved", "auto"]
 IpFamily = Literal["ipv4", "ipv6", "dual"]
+
+
+@frozen
+class PreferPrivate:
+    """The ``pod_network`` of a bug finder: ``network``, with private addresses where possible.
+
+    Attributes:
+        network: The user's choice. With "private", no other addresses will do.
+        avoided: The networks that the user's input names. The cluster's block overlaps none.
+        reserved_mention: How that input names 240.0.0.0/8, if it does. Pods then stay in it.
+    """
+
+    network: PodNetworkName
+    avoided: frozenset[IPv4Network] = frozenset()
+    reserved_mention: str = ""
 
 
 def _controllers(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
@@ -152,6 +167,7 @@ class ClusterConfig:
     local_images: bool | ImagePolicy | None = attrs.field(
         default=None, validator=is_a("True or False", bool, ImagePolicy, type(None))
     )
+    prefer_private: PreferPrivate | None = None
 
     @property
     def image_policy(self) -> ImagePolicy:
@@ -200,13 +216,14 @@ class ClusterConfig:
 
     def __attrs_post_init__(self) -> None:
         known = self.pod_network in get_args(PodNetworkName)
-        check_argument(known, "pod_network", "auto, loopback or namespaces", self.pod_network)
+        expected = "auto, loopback, namespaces, private or reserved"
+        check_argument(known, "pod_network", expected, self.pod_network)
         real = any(node.runtime != "simulated" for node in self.nodes)
         apart = self.pod_network != "loopback" and self.fits_namespaces
-        if self.pod_network == "namespaces" and not apart:
+        if self.pod_network not in ("loopback", "auto") and not apart:
             raise InvalidConfig(
-                "the pod network namespaces does not fit these nodes: it needs isolated process "
-                "and oci nodes"
+                f"the pod network {self.pod_network} does not fit these nodes: it needs isolated "
+                "process and oci nodes"
             )
         known = self.ip_family in ("ipv4", "ipv6", "dual")
         check_argument(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)

@@ -51,7 +51,7 @@ from kube_actors.operators.record import (
 )
 from kube_actors.operators.run.injector import Injector
 from kube_actors.operators.run.observer import Observer, TimedOutput, redact
-from kube_actors.operators.run.real_pods import RealPods
+from kube_actors.operators.run.real_pods import RealPods, pod_network_of
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
 from kube_actors.operators.run.waiting import START_S, Waiter
@@ -223,7 +223,7 @@ class OperatorRun(ClusterRun[Record]):
         options = {"runtime": "simulated", **operator.cluster_options(self.seed)}
         if test.runtime:
             options |= {"runtime": test.runtime, "local_images": test.image_policy}
-            options |= {"pod_network": "namespaces"}
+            options |= {"pod_network": pod_network_of(test)}
         return Cluster(
             test.masters,
             test.nodes,
@@ -245,6 +245,8 @@ class OperatorRun(ClusterRun[Record]):
             observer.note("a command runs at the machine's date, not at that of the scenario")
         self._user = User(cluster.client, test, observer, self._faults)
         if test.runtime:
+            if cluster.wiring.address_note:
+                observer.note(cluster.wiring.address_note)
             is_reordered = bool(self._schedule) and self._timing.learned
             self._real_pods = RealPods(cluster, observer, self.record, is_reordered=is_reordered)
             self.tasks.start_soon(self._real_pods.follow)

@@ -1,24 +1,27 @@
 """The real pods of one run: the operator's way to them, their images, and when they are at rest."""
 
 import math
+import re
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from ipaddress import ip_address, ip_network
+from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import product
 from typing import Final
 
 import anyio
 from anyio.abc import ByteStream, TaskGroup
+from attrs import evolve
 
 from kube_actors.actor import ActorError
 from kube_actors.api import Object
-from kube_actors.cluster import Cluster
+from kube_actors.campaign import prefer_private
+from kube_actors.cluster import Cluster, PreferPrivate
 from kube_actors.host import has_other_ids, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
-from kube_actors.operators.plan import ImageUnusable
+from kube_actors.operators.plan import ImageUnusable, OperatorTest
 from kube_actors.operators.record import Record, RestartRequested
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.pod_states import (
@@ -32,8 +35,23 @@ from kube_actors.operators.stand_ins import StandIns
 from kube_actors.outbound import connect_tcp
 
 _LOOK_S: Final = 0.25
+_SIMULATED_PODS: Final = re.compile(r"(^|//)10\.[\d.]*\*")
 _DOMAIN: Final = "cluster.local"
 _NOT_MAPPED: Final = "run this below `unshare --map-auto --map-root-user`"
+
+
+def pod_network_of(test: OperatorTest) -> PreferPrivate:
+    """Return the cluster's ``pod_network``, given the addresses that the test names."""
+    steps = (test.setup, *test.steps)
+    objects = [obj for step in steps for obj in (*step.applied, *step.patched)]
+    waits = [(step.awaited, step.done) for step in steps]
+    inputs = (test.operator.arguments, test.always, test.expect, test.stand_ins, test.images)
+    network = prefer_private("namespaces", objects, waits, inputs)
+    assert isinstance(network, PreferPrivate)
+    # A rule for "10.*" is written for simulated pods, and must not answer in place of real ones.
+    if test.stand_ins and any(_SIMULATED_PODS.search(rule.url) for rule in test.stand_ins.http):
+        return evolve(network, avoided=network.avoided | {IPv4Network("10.0.0.0/8")})
+    return network
 
 
 class RealPods:
