@@ -41,6 +41,7 @@ from kube_actors.cluster.config import (
     RuntimeName,
     Timings,
     node_specs,
+    pod_network_settings,
     scheduler_with,
     split_images,
 )
@@ -199,9 +200,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
         commands, programs = split_images(images, specs)
-        preference = None
-        if isinstance(pod_network, PreferPrivate):
-            preference, pod_network = pod_network, pod_network.network
         self.config = config = ClusterConfig(
             masters=masters,
             nodes=specs,
@@ -216,7 +214,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             admission_plugins=admission_plugins,
             scheduler=scheduler_with(scheduler, scheduler_plugins),
             dns=dns,
-            pod_network=pod_network,
             ip_family=ip_family,
             controllers=controllers,
             admission=admission,
@@ -226,7 +223,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
             local_images=local_images,
-            prefer_private=preference,
+            **pod_network_settings(pod_network),
         )
         store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()
         self._plan = plan_cluster(config, programs, store, network, clock, ready_timeout_s, stages)

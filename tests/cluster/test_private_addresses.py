@@ -162,8 +162,8 @@ async def main():
                 await anyio.sleep(0.1)
         assert not await answers("172.31.200.7")
         pages = ""
+        kubectl = [sys.argv[1], "--kubeconfig", cluster.write_kubeconfig("config"), "get", "--raw"]
         for target in ("services/web", "pods/web"):
-            kubectl = [sys.argv[1], "--kubeconfig", cluster.write_kubeconfig("config"), "get", "--raw"]
             path = f"/api/v1/namespaces/default/{target}/proxy/"
             pages += (await anyio.run_process([*kubectl, path])).stdout.decode()
         log = await client.logs("default", "web")

@@ -12,6 +12,7 @@ from kube_actors.cluster.config.cluster import (
     PreferPrivate,
     check_election,
     master_count_error,
+    pod_network_settings,
     scheduler_with,
 )
 from kube_actors.cluster.config.images import split_images
@@ -48,6 +49,7 @@ __all__ = [
     "check_election",
     "master_count_error",
     "node_specs",
+    "pod_network_settings",
     "scheduler_with",
     "split_images",
 ]

@@ -49,6 +49,13 @@ class PreferPrivate:
     reserved_mention: str = ""
 
 
+def pod_network_settings(pod_network: PodNetworkName | PreferPrivate) -> dict[str, Any]:
+    """Return the fields of ``ClusterConfig`` for the argument ``pod_network`` of ``Cluster``."""
+    if isinstance(pod_network, PreferPrivate):
+        return {"pod_network": pod_network.network, "prefer_private": pod_network}
+    return {"pod_network": pod_network}
+
+
 def _controllers(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     check_argument(isinstance(value, tuple), attribute.name, "a list", value)
     try:
