@@ -31,6 +31,7 @@ _RESERVED: Final = re.compile(
 _SKIPPED: Final = re.compile(
     r"\.git|\.?venv|\.\w+_cache|__pycache__|node_modules|site-packages|vendor|.*\.(html|log|md|svg)"
 )
+_IMPORT: Final = re.compile(r"^[ \t]*(?:from|import) +(\w+)", re.MULTILINE)
 _FILES_MAX: Final = 2000
 _FILE_BYTES_MAX: Final = 1 << 20
 _DIRECTORY_BYTES_MAX: Final = 16 << 20
@@ -74,7 +75,17 @@ def _input_texts(inputs: object) -> Iterator[str]:
         else:
             yield (text := str(leaf))
             # A string may be a path, or a command line with the path of a script.
-            yield from map(_file_text, dict.fromkeys((text, *text.split())))
+            for path in dict.fromkeys((text, *text.split())):
+                yield (content := _file_text(path))
+                if path.endswith(".py"):
+                    yield from _imported_texts(content, Path(path).parent)
+
+
+def _imported_texts(source: str, directory: Path) -> Iterator[str]:
+    """Yield the text of the modules and packages that a script imports from its own directory."""
+    for name in dict.fromkeys(_IMPORT.findall(source)):
+        yield _file_text(directory / f"{name}.py")
+        yield from _directory_texts(directory / name)
 
 
 def _leaves(root: object) -> Iterator[str | Path]:

@@ -66,6 +66,8 @@ def plan_fields(directory, address):
     (directory / "app").mkdir()
     script = directory / "app/main.py"
     script.write_text(f"ALLOWED = '{address}'\ndef check(objects): pass\n")
+    (directory / "app/by_module.py").write_text("import main")
+    (directory / "by_package.py").write_text("from app.main import ALLOWED")
     requests = directory / "requests.yaml"
     requests.write_text(
         f"{{write: {{url: 'http://a/$VALUE', body: '{address}'}}, read: {{url: 'http://a'}}}}"
@@ -80,6 +82,8 @@ def plan_fields(directory, address):
         "manifest check": {"expect": read_checks(config_map(address))},
         "requests": {"requests": chaos.read_requests(requests)},
         "client": {"client": chaos.read_client(script)},
+        "module": {"client": chaos.read_client(directory / "app/by_module.py")},
+        "package": {"client": chaos.read_client(directory / "by_package.py")},
         "chart": {"charts": [chaos.Chart(script.parent, "a", (), range(0))]},
         "values": {"charts": [chaos.Chart(directory / "no", "a", (str(script),), range(0))]},
         "script": {"cluster": {"images": {"a": ["sh", "-c", f"python {script}"]}}},
