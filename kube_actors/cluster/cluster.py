@@ -37,9 +37,11 @@ from kube_actors.cluster.config import (
     Isolation,
     NodeSpec,
     PodNetworkName,
+    PreferPrivate,
     RuntimeName,
     Timings,
     node_specs,
+    pod_network_settings,
     scheduler_with,
     split_images,
 )
@@ -115,7 +117,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             it needs is missing. Pods that run a program always wait for those.
         dns: Whether to serve cluster DNS.
         pod_network: "loopback", "namespaces" for separate network namespaces, or "auto" for
-            namespaces where the machine and the nodes allow them.
+            namespaces where the machine and the nodes allow them. "private" is namespaces with
+            RFC 1918 addresses, and "reserved" with addresses in 240.0.0.0/8, the default.
         ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
@@ -179,7 +182,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         admission_plugins: Sequence[str] = (),
         scheduler: SchedulerConfiguration | bool | None = None,
         dns: bool = True,
-        pod_network: PodNetworkName = "loopback",
+        pod_network: PodNetworkName | PreferPrivate = "loopback",
         ip_family: IpFamily = "ipv4",
         stages: Any = None,
         controllers: Sequence[CustomController | str] = (),
@@ -211,7 +214,6 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             admission_plugins=admission_plugins,
             scheduler=scheduler_with(scheduler, scheduler_plugins),
             dns=dns,
-            pod_network=pod_network,
             ip_family=ip_family,
             controllers=controllers,
             admission=admission,
@@ -221,6 +223,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
             local_images=local_images,
+            **pod_network_settings(pod_network),
         )
         store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()
         self._plan = plan_cluster(config, programs, store, network, clock, ready_timeout_s, stages)

@@ -9,8 +9,10 @@ from kube_actors.cluster.config.cluster import (
     ClusterConfig,
     IpFamily,
     PodNetworkName,
+    PreferPrivate,
     check_election,
     master_count_error,
+    pod_network_settings,
     scheduler_with,
 )
 from kube_actors.cluster.config.images import split_images
@@ -38,6 +40,7 @@ __all__ = [
     "NODES_MAX",
     "NodeSpec",
     "PodNetworkName",
+    "PreferPrivate",
     "QUOTA_BYTES",
     "RUNTIMES",
     "RuntimeName",
@@ -46,6 +49,7 @@ __all__ = [
     "check_election",
     "master_count_error",
     "node_specs",
+    "pod_network_settings",
     "scheduler_with",
     "split_images",
 ]
