@@ -1,175 +1,273 @@
-"""Makes the processor's cycle counter follow the shared clock.
+"""Makes the processor's cycle counter follow the shared clock, without changing any code.
 
-Before a jump, the tracer looks at the code that each process has mapped since the last one. It
-replaces every read of the counter with a jump to a copy that adds the time skipped from then on.
-So no read traps, and a process that sees no jump costs nothing. The kernel could trap the reads
-instead, but that is slow, and resets the handler of SIGSEGV in a thread that blocks it.
+With PR_SET_TSC, the instructions RDTSC and RDTSCP raise SIGSEGV, and the tracer supplies their
+results. Threads inherit that setting, and keep it across ``exec``. A program's counter gains the
+time that is skipped after its start. So until its first jump the machine's counter is right too,
+and a program that reads often is allowed to use it.
+
+If the reading thread blocks or ignores SIGSEGV, the kernel unblocks the signal and resets its
+action before the tracer hears of it. The tracer therefore records that action, and restores both.
 """
 
-import mmap
-import os
+import glob
+import signal
 import struct
+import time
+from collections import Counter
 from collections.abc import Callable, Collection
-from itertools import pairwise
+from functools import cache
 from typing import Final
 
-from kube_actors.host.time_skipping.counter_code import Frequency, adder, detours
-from kube_actors.host.time_skipping.counter_reads import Window
-from kube_actors.host.time_skipping.mapped_code import Code, Mapping, Searches, mappings
+from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.counter_rate import MachineCounter
 from kube_actors.host.time_skipping.processes import Process, field, read_file
-from kube_actors.host.time_skipping.search_cache import SearchCache
 from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.waits import WORKS
 
-_SPIN: Final = b"\xeb\xfe"
-"""A jump to itself."""
-_FIXED_NOREPLACE: Final = 0x100000
-_LOADER: Final = 7
-"""The entry of the auxiliary vector with the address of the dynamic loader."""
-_LOWEST: Final = 1 << 16
-_UNCHANGED: Final = "the cycle counter of {} cannot be shifted {}"
+GET_TSC, SET_TSC, _ALLOWED, _TRAPPED = 25, 26, 1, 2
+_RDTSC, _RDTSCP = b"\x0f\x31", b"\x0f\x01\xf9"
+_SI_KERNEL: Final = 0x80
+_ACTION: Final = struct.Struct("<QQ16x")
+"""The kernel's ``struct sigaction``, of which the handler and the flags are read."""
+_DEFAULT_ACTION: Final = bytes(_ACTION.size)
+_SA_RESETHAND: Final = 0x80000000
+_SEGV: Final = 1 << signal.SIGSEGV - 1
+_OTHER_FAULTS: Final = sum(1 << each - 1 for each in (signal.SIGILL, signal.SIGBUS, signal.SIGFPE))
+_FREE_AFTER: Final = 200
+"""After so many reads, a program that has seen no jump gets the machine's counter."""
+_RETRIES_MAX: Final = 1000
+_OFTEN_NS: Final = 200_000
+"""Reads that follow each other more closely than this take most of a program's time."""
+_CODE_32_BIT, _PRCTL_32_BIT = 0x23, 172
 
 Caller = Callable[[Thread, int, tuple[int, ...]], int | None]
 """Has a sleeping thread make a system call, and returns the result, or None if it has woken."""
 
 
-class _Woken(Exception):
-    """A thread runs, so the code cannot be changed now."""
-
-
-class _Progress:
-    """The state of the changes to one program of one process.
+class _Program:
+    """The counter of one process, and its action for SIGSEGV.
 
     Attributes:
-        size: How much code its libraries had when they were last changed.
-        rooms: Where the added code goes, for each mapping whose change is still to be finished.
+        start_ns: The time that had been skipped when the program started.
+        is_free: Whether some of its threads may read the machine's counter.
+        trapped: Those of its threads that certainly do not, while it is free.
+        own_traps: The threads that have asked for the SIGSEGV themselves.
+        has_faulted: Whether it has had a SIGSEGV of its own.
+        filters: The number of seccomp filters that it started with.
     """
 
-    def __init__(self, process: Process) -> None:
-        self.clocks, self.size, self.hold = process.clocks, b"", ""
-        self.rooms: dict[Mapping, int] = {}
-        vector = dict(struct.iter_unpack("<QQ", read_file(f"/proc/{process.pid}/auxv")))
-        self.loader: int = vector.get(_LOADER, 0)
+    def __init__(self, start_ns: int, action: bytes, filters: bytes) -> None:
+        self.start_ns, self.action, self.filters = start_ns, action, filters
+        self.is_free = True
+        self.trapped: set[int] = set()
+        self.own_traps: set[int] = set()
+        self.has_faulted = False
+        self.reads = self.retries = self.read_ns = 0
+
+    @property
+    def handler(self) -> int:
+        """The address of its handler for SIGSEGV, or SIG_DFL or SIG_IGN."""
+        return int(_ACTION.unpack(self.action)[0])
 
 
 class CycleCounters:
-    """Changes the code of all processes."""
+    """The counters of all processes but the root. Methods raise OSError and ThreadEnded.
 
-    def __init__(self, call: Caller, earlier: SearchCache) -> None:
-        self._call, self._frequency = call, Frequency()
-        self._searches = Searches(earlier)
-        self._progress: dict[int, _Progress] = {}
+    Attributes:
+        slowed_ns: For each note on a program that reads often, how long it has done so.
+    """
+
+    def __init__(self, call: Caller) -> None:
+        self._call, self._machine = call, MachineCounter()
+        self._programs: dict[int, _Program] = {}
+        self.slowed_ns: Counter[str] = Counter()
+
+    def born(self, thread: Thread, parent: int) -> None:
+        """Take over a process that has stopped at its birth."""
+        process, pid, registers = thread.process, thread.number, ptrace.Registers(thread.number)
+        syscall_at = registers.words[ptrace.RIP] - ptrace.SYSCALL_SIZE
+        if inherited := self._programs.get(parent):
+            program = _Program(inherited.start_ns, inherited.action, inherited.filters)
+        else:
+            program = _Program(process.shared.skipped_ns, _DEFAULT_ACTION, _filters(thread))
+        self._programs[pid] = program
+        if not process.is_shifted:  # The tracer could not tell its reads from other faults.
+            if registers.words[ptrace.CS] != _CODE_32_BIT:
+                ptrace.inject(pid, syscall_at, Syscall.PRCTL, SET_TSC, _ALLOWED)
+        elif inherited:
+            program.is_free = inherited.is_free
+            if _was_reset(thread, program):  # The flag CLONE_CLEAR_SIGHAND does that.
+                program.action = _DEFAULT_ACTION
+        else:
+            address = registers.words[ptrace.RSP] - ptrace.BELOW_RED_ZONE
+            ptrace.inject(pid, syscall_at, Syscall.RT_SIGACTION, signal.SIGSEGV, 0, address, 8)
+            program.action = process.clocks.read(address, _ACTION.size)
+            program.is_free = not _set_mode(process, pid, _TRAPPED)
+
+    def executed(self, thread: Thread) -> None:
+        """Start again for a process that has stopped in ``exec``."""
+        process = thread.process
+        if not (before := self._programs.get(process.pid)):
+            return
+        action = before.action if before.handler == signal.SIG_IGN else _DEFAULT_ACTION
+        program = _Program(process.shared.skipped_ns, action, _filters(thread))
+        self._programs[process.pid] = program
+        if not process.is_shifted:
+            self._free_unreadable(process.pid)
+        elif before.is_free:
+            ptrace.run_to_boundary(process.pid)
+            program.is_free = not _set_mode(process, process.pid, _TRAPPED)
+        else:
+            program.is_free = False
 
     def forget(self, process: Process) -> None:
         """Drop a process that has ended."""
-        self._progress.pop(process.pid, None)
+        self._programs.pop(process.pid, None)
 
-    def follow(self, process: Process, threads: Collection[Thread]) -> str:
-        """Change the new code of a process whose threads sleep. Return what holds the clock."""
-        try:
-            progress = self._progress.get(process.pid)
-            if not progress or progress.clocks is not process.clocks:
-                progress = self._progress[process.pid] = _Progress(process)
-            # The last status may be that of a thread that was exiting, which shows no memory.
-            is_whole = b"\nVmLib:" in process.status
-            size = field(process.status if is_whole else next(iter(threads)).status(), b"VmLib")
-            if size != progress.size:
-                progress.hold = self._change_all(process, threads, progress)
-                progress.size = size
-        except _Woken:
-            is_paused = all(thread.is_paused for thread in threads)
-            return _UNCHANGED.format(process.name, "while it is stopped") if is_paused else WORKS
-        except OSError:
-            return f"the code of {process.name} cannot be read"
-        return progress.hold
+    def answer(self, thread: Thread, registers: ptrace.Registers) -> None:
+        """Follow a ``sigaction`` for SIGSEGV, or answer a ``prctl`` about the counter."""
+        clocks = thread.process.clocks
+        if not (program := self._programs.get(thread.process.pid)):
+            return
+        first, second, *_ = registers.arguments
+        if registers.words[ptrace.ORIG_RAX] == Syscall.RT_SIGACTION:
+            if second:
+                program.action = clocks.read(second, _ACTION.size)
+        elif first == GET_TSC:
+            mode = _TRAPPED if thread.number in program.own_traps else _ALLOWED
+            clocks.write(second, struct.pack("<i", mode))
+            registers.finish(0)
+        elif second == _TRAPPED:
+            program.own_traps.add(thread.number)
+        elif second == _ALLOWED:
+            program.own_traps.discard(thread.number)
+            registers.finish(0)
 
-    def _change_all(
-        self, process: Process, threads: Collection[Thread], progress: _Progress
-    ) -> str:
-        mapped, hold = list(mappings(process.pid)), ""
-        # The loader counts cycles only for its statistics, and is in almost every process.
-        loader = next((each.file for each in mapped if each.addresses[0] == progress.loader), None)
-        for mapping in mapped:
-            if mapping.rights[2:] != b"xp" or not mapping.file[1] or mapping.file == loader:
-                continue
-            code = self._searches.code(process, mapping)
-            if not (self._change(process, threads, mapping, code) and code.is_complete):
-                hold = _UNCHANGED.format(process.name, f"in {os.path.basename(mapping.path)}")
-        return hold
-
-    def _change(
-        self, process: Process, threads: Collection[Thread], mapping: Mapping, code: Code
-    ) -> bool:
-        """Redirect the reads of one mapping. Return False if there is no room. Raises _Woken."""
-        origin, rooms = mapping.addresses.start - code.start, self._progress[process.pid].rooms
-        if not (windows := [each for each in code.windows if _is_intact(process, origin, each)]):
-            return True
-        clocks = process.clocks
-        function = adder(clocks.skipped_at, process.shared.skipped_ns, self._frequency.scaled)
-        try:
-            size = len(detours(windows, function, windows[0][0].start)[0])
-            if size <= code.spare:
-                rooms[mapping] = mapping.addresses.stop - size
-            elif not rooms.get(mapping):
-                rooms[mapping] = self._allocate(threads, mapping, size)
-            if not (room := rooms[mapping]):
-                return False
-            added, jumps = detours(windows, function, room - origin)
-        except OverflowError:
+    def absorbs(self, thread: Thread, threads: Collection[Thread]) -> bool:
+        """Handle the SIGSEGV at which a thread has stopped. Return False to deliver the signal."""
+        process = thread.process
+        if not (process.is_shifted and (program := self._programs.get(process.pid))):
             return False
-        clocks.write(room, added)
-        starts = (origin + window[0].start for window in windows)
-        _replace(process, threads, dict(zip(starts, jumps, strict=True)))
-        del rooms[mapping]
-        return True
+        registers, code = ptrace.Registers(thread.number), ptrace.SignalInfo(thread.number).code
+        if code == _SI_KERNEL and thread.number not in program.own_traps:
+            instruction = process.clocks.read_some(registers.words[ptrace.RIP], len(_RDTSCP))
+            if instruction.startswith((_RDTSC, _RDTSCP)):
+                self._read(thread, program, registers, is_rdtscp=instruction == _RDTSCP)
+                _restore_signal(thread, program, is_alone=len(threads) == 1)
+                return True
+        program.has_faulted = True
+        if code > 0 and len(threads) > 1 and _was_reset(thread, program):
+            # Another thread's read may have reset the action. This fault recurs until it is back.
+            program.retries += 1
+            return program.retries < _RETRIES_MAX
+        if _ACTION.unpack(program.action)[1] & _SA_RESETHAND:
+            program.action = _DEFAULT_ACTION
+        return False
 
-    def _allocate(self, threads: Collection[Thread], near: Mapping, size: int) -> int:
-        """Map memory for code in the nearest gap, and return its address or 0."""
-        awake = [thread for thread in threads if not thread.is_paused]
-        if not awake:
-            raise _Woken
-        # Were the process killed meanwhile, a wait for its first thread alone would never end.
-        thread = max(awake, key=lambda each: each.number != each.process.pid)
-        size += -size % mmap.PAGESIZE
-        used = [range(_LOWEST), *(each.addresses for each in mappings(thread.process.pid))]
-        gaps = [
-            above.start - size if above.start <= near.addresses.start else below.stop
-            for below, above in pairwise(used)
-            if above.start - below.stop >= size
-        ]
-        gap = min(gaps, key=lambda start: abs(start - near.addresses.start))
-        flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | _FIXED_NOREPLACE
-        arguments = (gap, size, mmap.PROT_READ | mmap.PROT_EXEC, flags, -1, 0)
-        if (address := self._call(thread, Syscall.MMAP, arguments)) is None:
-            raise _Woken
-        return max(address, 0)
+    def prepare_jump(self, process: Process, threads: Collection[Thread]) -> str:
+        """Make the sleeping threads of a process trap again. Return what holds the clock, or ""."""
+        program = self._programs.get(process.pid)
+        if not (program and program.is_free and process.is_shifted):
+            return ""
+        for thread in [each for each in threads if each.number not in program.trapped]:
+            if not thread.may_be_interrupted():
+                return f"the cycle counter of {process.name} cannot be shifted during this wait"
+            is_allowed = _filters(thread) == program.filters
+            result = self._call(thread, Syscall.PRCTL, (SET_TSC, _TRAPPED)) if is_allowed else -1
+            if result is None:
+                return WORKS
+            if result:
+                return f"the cycle counter of {process.name} cannot be shifted under seccomp"
+            program.trapped.add(thread.number)
+        program.is_free, program.reads = False, 0
+        program.trapped.clear()
+        return WORKS  # Its threads have to be read again.
+
+    def _read(
+        self, thread: Thread, program: _Program, registers: ptrace.Registers, *, is_rdtscp: bool
+    ) -> None:
+        process, now_ns = thread.process, time.monotonic_ns()
+        gained_ns = process.shared.skipped_ns - program.start_ns
+        if is_rdtscp:
+            stat = read_file(f"/proc/{thread.number}/stat").rpartition(b")")[2].split()
+            registers.words[ptrace.RCX] = _processor_id(int(stat[36]))
+        self._supply(registers, gained_ns, _RDTSCP if is_rdtscp else _RDTSC)
+        program.reads += 1
+        if program.reads > _FREE_AFTER:
+            may_be_free = not gained_ns and _filters(thread) == program.filters
+            if may_be_free and _set_mode(process, thread.number, _ALLOWED):
+                program.is_free = True
+                program.trapped.discard(thread.number)
+            elif now_ns - program.read_ns < _OFTEN_NS:
+                note = f"{process.name} reads the cycle counter often, which slows it down"
+                self.slowed_ns[note] += now_ns - program.read_ns
+        program.read_ns = now_ns
+
+    def _supply(self, registers: ptrace.Registers, gained_ns: int, instruction: bytes) -> None:
+        count = self._machine.cycles(gained_ns) + self._machine.read()
+        registers.words[ptrace.RDX], registers.words[ptrace.RAX] = divmod(count, 1 << 32)
+        registers.words[ptrace.RIP] += len(instruction)
+        registers.store()
+
+    def _free_unreadable(self, pid: int) -> None:
+        """Give the machine's counter to a new program whose memory the tracer cannot use.
+
+        Its first system call is borrowed for that. Only the dynamic loader reads before, by RDTSC.
+        """
+        ptrace.run_to_boundary(pid)
+        saved = ptrace.run_to_boundary(pid, lambda: self._supply(ptrace.Registers(pid), 0, _RDTSC))
+        borrowed = ptrace.Registers(pid)
+        if saved.words[ptrace.CS] == _CODE_32_BIT:
+            borrowed.words[ptrace.ORIG_RAX] = _PRCTL_32_BIT
+            borrowed.words[ptrace.RBX], borrowed.words[ptrace.RCX] = SET_TSC, _ALLOWED
+        else:
+            borrowed.words[ptrace.ORIG_RAX] = Syscall.PRCTL
+        borrowed.set_arguments(SET_TSC, _ALLOWED)
+        ptrace.run_to_boundary(pid)
+        saved.words[ptrace.RIP] -= ptrace.SYSCALL_SIZE
+        saved.finish(saved.words[ptrace.ORIG_RAX])
 
 
-def _is_intact(process: Process, origin: int, window: Window) -> bool:
-    """Check that it has not been replaced already, as in the parent of a fork."""
-    code = b"".join(instruction.code for instruction in window)
-    return process.clocks.read(origin + window[0].start, len(code)) == code
+def _set_mode(process: Process, thread: int, mode: int) -> bool:
+    return not ptrace.inject(thread, process.clocks.syscall_at, Syscall.PRCTL, SET_TSC, mode)
 
 
-def _replace(process: Process, threads: Collection[Thread], jumps: dict[int, bytes]) -> None:
-    """Write all the jumps or none, although a timer of the kernel may wake a thread meanwhile.
+def _filters(thread: Thread) -> bytes:
+    """Count its seccomp filters. One that the program has added might kill it for a ``prctl``."""
+    status = read_file(f"/proc/{thread.number}/status")
+    return status.partition(b"Seccomp_filters:")[2].partition(b"\n")[0]
 
-    First each place becomes an endless loop, so that no thread gets past its start. If no thread
-    is inside one then, the rest is written, and last the start. Raises _Woken.
+
+def _was_reset(thread: Thread, program: _Program) -> bool:
+    if program.handler == signal.SIG_DFL:
+        return False
+    name = b"SigIgn" if program.handler == signal.SIG_IGN else b"SigCgt"
+    return not int(field(thread.status(), name), 16) & _SEGV
+
+
+def _restore_signal(thread: Thread, program: _Program, *, is_alone: bool) -> None:
+    """Undo what the kernel has done to SIGSEGV at a read.
+
+    A handler that has been reset shows that the signal was blocked. Without a handler, nothing
+    does, and the signal is taken to be blocked if those of the other faults are.
     """
-    clocks, head = process.clocks, len(_SPIN)
-    heads = {address: clocks.read(address, head) for address in jumps}
-    try:
-        for address in jumps:
-            clocks.write(address, _SPIN)
-        for thread in threads:
-            at = thread.stands_at()
-            if at is None or any(0 < at - start < len(jump) for start, jump in jumps.items()):
-                raise _Woken
-        for address, jump in jumps.items():
-            clocks.write(address + head, jump[head:])
-            heads[address] = jump[:head]
-    finally:
-        for address, code in heads.items():
-            clocks.write(address, code)
+    mask, clocks = ptrace.signal_mask(thread.number), thread.process.clocks
+    was_blocked = mask & _OTHER_FAULTS == _OTHER_FAULTS
+    if was_reset := _was_reset(thread, program):
+        clocks.write(clocks.scratch_at, program.action)
+        arguments = (signal.SIGSEGV, clocks.scratch_at, 0, 8)
+        ptrace.inject(thread.number, clocks.syscall_at, Syscall.RT_SIGACTION, *arguments)
+        program.retries = 0
+    if program.handler not in (signal.SIG_DFL, signal.SIG_IGN):
+        # Each further reset would race with the faults that the program's other threads handle.
+        was_blocked = was_reset and (is_alone or (was_blocked and not program.has_faulted))
+    if was_blocked:
+        ptrace.set_signal_mask(thread.number, mask | _SEGV)
+
+
+@cache
+def _processor_id(processor: int) -> int:
+    """Return what Linux has RDTSCP report: the NUMA node and the processor."""
+    nodes = glob.glob("node[0-9]*", root_dir=f"/sys/devices/system/cpu/cpu{processor}")
+    return (int(nodes[0].removeprefix("node")) if nodes else 0) << 12 | processor

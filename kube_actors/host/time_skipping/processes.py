@@ -16,6 +16,7 @@ SECOND: Final = 10**9
 NEVER: Final = 1 << 62
 _FOREVER_NS: Final = 10 * 365 * 86400 * SECOND
 """A longer timeout means "no timeout", as in ``sleep infinity``."""
+_KCMP_VM: Final = 1
 _PAIR: Final = struct.Struct("<qq")
 
 
@@ -68,10 +69,8 @@ class Process:
         cpu_ns: Its CPU time when its threads were last read, or -1 if they must be read again.
         counted_ns: The CPU time that readings of its threads have shown, in all.
         uncounted_ns: The rest of its CPU time when all were last read, or None.
-        status: The file ``status`` in /proc of the thread that was read last, if known.
         has_run: Whether it has run since its descriptors were last read.
         has_connected: Whether it has called ``connect`` since then.
-        may_have_loaded: Whether it has run since its code was last looked at.
         shares_memory: Whether its clocks are its parent's, as between ``vfork`` and ``exec``.
     """
 
@@ -82,7 +81,7 @@ class Process:
         self.cpu_clock = ~pid << 3 | 2
         self.cpu_ns, self.has_run, self.has_connected = -1, True, False
         self.is_shifted = self.shares_memory = False
-        self.may_have_loaded, self.counted_ns, self.status = True, 0, b""
+        self.counted_ns = 0
         self.uncounted_ns: int | None = None
         self._pending: Adjustment | None = None
         self._pidfd = ptrace.checked(ptrace.libc.syscall(Syscall.PIDFD_OPEN, pid, 0))
@@ -139,6 +138,10 @@ class Process:
     def read_time(self, address: int, unit_ns: int = 1) -> int:
         """Read a ``timespec``, or with a unit of 1,000 a ``timeval``. Raises ValueError too."""
         return unpacked(self.clocks.read(address, _PAIR.size), unit_ns)
+
+    def has_memory_of(self, other: int) -> bool:
+        """Check whether it shares its memory with the process or thread ``other``."""
+        return bool(ptrace.libc.syscall(Syscall.KCMP, self.pid, other, _KCMP_VM, 0, 0) == 0)
 
     def borrow(self, descriptor: int) -> int:
         """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""

@@ -8,16 +8,19 @@ from collections.abc import Callable, Sequence
 from operator import itemgetter
 from typing import Final
 
-CONT, _GETREGS, _SETREGS, SYSCALL = 7, 12, 13, 24
+CONT, GETREGS, _SETREGS, SYSCALL = 7, 12, 13, 24
 SETOPTIONS, _GETEVENTMSG, SEIZE, INTERRUPT, LISTEN = 0x4200, 0x4201, 0x4206, 0x4207, 0x4208
-_GETSIGMASK, _SETSIGMASK = 0x420A, 0x420B
+_GETSIGINFO, _SETSIGINFO, _GETSIGMASK, _SETSIGMASK = 0x4202, 0x4203, 0x420A, 0x420B
 FOLLOW: Final = 0b10011111
 """The options that mark system call stops, and report fork, vfork, clone, exec and seccomp."""
 KILL_ON_EXIT: Final = 1 << 20
 BIRTH_EVENTS, EXEC_EVENT, SECCOMP_EVENT, STOP_EVENT = (1, 2, 3), 4, 7, 128
 SYSCALL_STOP: Final = signal.SIGTRAP | 0x80
 ALL_CHILDREN: Final = 0x40000000
-RAX, ORIG_RAX, _RIP, RSP = 10, 15, 16, 19
+RBX, RAX, RCX, RDX, ORIG_RAX, RIP, CS, RSP = 5, 10, 11, 12, 15, 16, 17, 19
+SYSCALL_SIZE: Final = 2
+BELOW_RED_ZONE: Final = 1024
+"""How far below its stack pointer the tracer may write in a process that has just been born."""
 _ARGUMENTS: Final = (14, 13, 12, 7, 9, 8)
 _UNSIGNED: Final = struct.Struct("27Q")
 _pick_arguments: Final[Callable[[Sequence[int]], tuple[int, ...]]] = itemgetter(*_ARGUMENTS, RSP)
@@ -61,7 +64,7 @@ class Registers:
 
     def __init__(self, thread: int) -> None:
         self._thread, self.words = thread, _Words()
-        request(_GETREGS, thread, ctypes.addressof(self.words))
+        request(GETREGS, thread, ctypes.addressof(self.words))
 
     @property
     def arguments(self) -> tuple[int, ...]:
@@ -84,23 +87,55 @@ class Registers:
         request(_SETREGS, self._thread, ctypes.addressof(self.words))
 
 
+class SignalInfo(ctypes.Structure):
+    """The ``siginfo_t`` of the signal at which a thread has stopped, with the fields of a timer."""
+
+    _fields_ = (
+        *((name, ctypes.c_int) for name in ("number", "errno", "code", "_", "timer", "overrun")),
+        ("rest", ctypes.c_char * 104),
+    )
+
+    def __init__(self, thread: int) -> None:
+        self._thread = thread
+        request(_GETSIGINFO, thread, ctypes.addressof(self))
+
+    def store(self) -> None:
+        """Have the signal delivered with these fields."""
+        request(_SETSIGINFO, self._thread, ctypes.addressof(self))
+
+
+def signal_mask(thread: int) -> int:
+    """Return the signals that a stopped thread blocks, with signal 1 as the lowest bit."""
+    mask = ctypes.c_uint64()
+    request(_GETSIGMASK, thread, ctypes.addressof(mask), 8)
+    return mask.value
+
+
+def set_signal_mask(thread: int, signals: int) -> None:
+    """Replace the signals that a stopped thread blocks."""
+    mask = ctypes.c_uint64(signals)
+    request(_SETSIGMASK, thread, ctypes.addressof(mask), 8)
+
+
 def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
     """Have a thread that has stopped outside a system call make one, and return the result."""
     saved, registers = Registers(thread), Registers(thread)
-    mask, blocked = ctypes.c_long(), ctypes.c_long(-1)
-    request(_GETSIGMASK, thread, ctypes.addressof(mask), 8)
-    request(_SETSIGMASK, thread, ctypes.addressof(blocked), 8)
-    registers.words[_RIP], registers.words[RAX], registers.words[ORIG_RAX] = syscall_at, number, -1
+    mask = signal_mask(thread)
+    set_signal_mask(thread, -1)
+    registers.words[RIP], registers.words[RAX], registers.words[ORIG_RAX] = syscall_at, number, -1
     registers.set_arguments(*arguments)
-    _run_to_boundary(thread)
-    result: int = _run_to_boundary(thread).words[RAX]
+    run_to_boundary(thread)
+    result: int = run_to_boundary(thread).words[RAX]
     saved.store()
-    request(_SETSIGMASK, thread, ctypes.addressof(mask), 8)
+    set_signal_mask(thread, mask)
     return result
 
 
-def _run_to_boundary(thread: int) -> Registers:
-    """Let a stopped thread run to the entry or the exit of its system call. Raises ThreadEnded."""
+def run_to_boundary(thread: int, on_fault: Callable[[], None] | None = None) -> Registers:
+    """Let a stopped thread run to the entry or the exit of a system call. Raises ThreadEnded.
+
+    ``on_fault`` is called at a SIGSEGV, and must move the thread past the instruction.
+    """
     was_stopped = False
     while True:
         request(SYSCALL, thread)
@@ -111,4 +146,6 @@ def _run_to_boundary(thread: int) -> Registers:
             if was_stopped:
                 os.kill(thread, signal.SIGSTOP)
             return Registers(thread)
+        if on_fault and os.WSTOPSIG(status) == signal.SIGSEGV:
+            on_fault()
         was_stopped |= os.WSTOPSIG(status) == signal.SIGSTOP

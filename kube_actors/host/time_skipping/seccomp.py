@@ -6,21 +6,38 @@ get it, and never the process that asked for skipped time.
 
 import errno
 import os
+import signal
 import struct
 from functools import cache
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.cycle_counter import GET_TSC, SET_TSC
 from kube_actors.host.time_skipping.file_times import STATS
+from kube_actors.host.time_skipping.kernel_times import IPC_STATS, STAMP_REQUESTS
 from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, STUB_MARK, ShiftedClocks
 
+RECEIVES: Final = (Syscall.RECVMSG, Syscall.RECVMMSG)
+_CLOCK_REPORTS: Final = (Syscall.TIMES, Syscall.SYSINFO, Syscall.ADJTIMEX, Syscall.CLOCK_ADJTIME)
+REPORTS: Final = frozenset((*_CLOCK_REPORTS, *IPC_STATS, Syscall.IOCTL))
+"""The calls that do not wait, and whose results ``kernel_times`` corrects."""
+CLONE_UNTRACED: Final = 0x800000
 _ALWAYS: Final = (
+    *(*RECEIVES, *_CLOCK_REPORTS, Syscall.RT_SIGTIMEDWAIT, Syscall.PTRACE),
     *(Syscall.GETITIMER, Syscall.ALARM, Syscall.SETITIMER, Syscall.GETTIMEOFDAY, Syscall.TIME),
     *(Syscall.CONNECT, Syscall.UTIMENSAT, *STATS),
-    *(Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE),
+    *(Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE, Syscall.TIMER_GETOVERRUN),
     *(Syscall.TIMERFD_SETTIME, Syscall.TIMERFD_GETTIME),
 )
+_BY_ARGUMENT: Final[dict[int, tuple[int, tuple[int, ...]]]] = {
+    Syscall.IOCTL: (1, tuple(STAMP_REQUESTS)),
+    Syscall.RT_SIGACTION: (0, (signal.SIGSEGV,)),
+    Syscall.PRCTL: (0, (GET_TSC, SET_TSC)),
+    Syscall.WAIT4: (2, (ptrace.ALL_CHILDREN,)),
+    **{call: (index, commands) for call, (index, commands, _) in IPC_STATS.items()},
+}
+"""The index of an argument, and those of its values with which the call is reported."""
 _IN_MILLISECONDS: Final[dict[int, int]] = {
     Syscall.POLL: 2,
     Syscall.EPOLL_WAIT: 3,
@@ -38,25 +55,32 @@ POLLS: Final = frozenset((*_IN_MILLISECONDS, *_BY_ADDRESS))
 """The waits that can wake and sleep again inside the kernel, which looks like a new call."""
 _POLL_MIN_MS: Final = 250
 """A stop at each shorter wait would slow busy event loops too much."""
-_LOAD, _IF_EQUAL, _IF_AT_LEAST, _RETURN = 0x20, 0x15, 0x35, 0x06
+_LOAD, _IF_EQUAL, _IF_AT_LEAST, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _FIFTH_ARGUMENT = 0, 4, 16, 48
 _X86_64, _ALLOW, _TRACE = 0xC000003E, 0x7FFF0000, 0x7FF00000
 _NO_NEW_PRIVS, _SET_FILTER, _KEEP_SPECULATION = 38, 1, 4
-_BELOW_RED_ZONE: Final = 1024
+_Line = tuple[int, str, str, int]
+"""An operation, where to go on if it is true and if it is false, and its operand."""
 
 
-def _poll_lines(call: int) -> list[tuple[int, str, str, int]]:
-    """Return the instructions that report one of ``POLLS`` if it has a timeout that matters."""
-    if call in _BY_ADDRESS:
-        index, tests = _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)]
-    else:
-        index = _IN_MILLISECONDS[call]
-        tests = [
-            (_IF_AT_LEAST, "allow", "", 1 << 31),
-            (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS),
-        ]
+def _testing(call: int, index: int, tests: list[_Line]) -> list[_Line]:
+    """Return the instructions that apply ``tests`` to the low half of an argument of ``call``."""
     load = (_LOAD, "", "", _FIRST_ARGUMENT + 8 * index)
     return [(_IF_EQUAL, "", f"skip {1 + len(tests)}", call), load, *tests]
+
+
+def _poll_lines(call: int) -> list[_Line]:
+    """Return the instructions that report one of ``POLLS`` if it has a timeout that matters."""
+    if call in _BY_ADDRESS:
+        return _testing(call, _BY_ADDRESS[call], [(_IF_EQUAL, "allow", "trace", 0)])
+    tests = [(_IF_AT_LEAST, "allow", "", 1 << 31), (_IF_AT_LEAST, "trace", "allow", _POLL_MIN_MS)]
+    return _testing(call, _IN_MILLISECONDS[call], tests)
+
+
+def _argument_lines(call: int) -> list[_Line]:
+    index, values = _BY_ARGUMENT[call]
+    tests = [(_IF_EQUAL, "trace", "", value) for value in values]
+    return _testing(call, index, [*tests, (_RETURN, "", "", _ALLOW)])
 
 
 @cache
@@ -67,6 +91,8 @@ def _program() -> bytes:
         (_LOAD, "", "", _NUMBER),
         *((_IF_EQUAL, "trace", "", call) for call in _ALWAYS),
         *(line for call in sorted(POLLS) for line in _poll_lines(call)),
+        *(line for call in _BY_ARGUMENT for line in _argument_lines(call)),
+        *_testing(Syscall.CLONE, 0, [(_IF_ANY_BIT, "trace", "allow", CLONE_UNTRACED)]),
         (_IF_EQUAL, "", "allow", Syscall.CLOCK_GETTIME),
         (_LOAD, "", "", _FIFTH_ARGUMENT),
         (_IF_EQUAL, "allow", "", STUB_MARK),
@@ -75,9 +101,9 @@ def _program() -> bytes:
         (_RETURN, "", "", _ALLOW),
         (_RETURN, "", "", _TRACE),
     ]
-    code = b""
+    code, skips = b"", {f"skip {count}": count for count in range(8)}
     for after, (operation, if_true, if_false, value) in enumerate(reversed(lines)):
-        distance = {"": 0, "skip 2": 2, "skip 3": 3, "allow": after - 2, "trace": after - 1}
+        distance = {"": 0, **skips, "allow": after - 2, "trace": after - 1}
         code = struct.pack("<HBBI", operation, distance[if_true], distance[if_false], value) + code
     return code
 
@@ -85,7 +111,7 @@ def _program() -> bytes:
 def install_filter(pid: int, clocks: ShiftedClocks) -> None:
     """Give the filter to a process that has stopped at its birth. Raises OSError, ThreadEnded."""
     program = _program()
-    address = ptrace.Registers(pid).words[ptrace.RSP] - _BELOW_RED_ZONE
+    address = ptrace.Registers(pid).words[ptrace.RSP] - ptrace.BELOW_RED_ZONE
     clocks.write(address, struct.pack("<H6xQ", len(program) // 8, address + 16) + program)
     call = (pid, clocks.syscall_at, Syscall.SECCOMP, _SET_FILTER, _KEEP_SPECULATION, address)
     result = ptrace.inject(*call)

@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from kube_actors.host.forking import close_on_fork
-from kube_actors.host.time_skipping.search_cache import table_address
 from kube_actors.host.time_skipping.vdso import ShiftedClocks, shifting_obstacle
 
 _SET_PTRACER: Final = 0x59616D61
@@ -71,7 +70,7 @@ class Session:
         with theirs:
             theirs.settimeout(None)
             self._tracer = subprocess.Popen(
-                _helper("tracer", f"{theirs.fileno()}, {table_address()}"),
+                _helper("tracer", str(theirs.fileno())),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=[theirs.fileno()],
@@ -141,7 +140,6 @@ def skipping_obstacle() -> str:
         return ""
     if obstacle := shifting_obstacle():
         return obstacle
-    table_address()  # So that forks from now on share the table.
     return "this process is already traced, as by a debugger" if _is_traced() else _self_test()
 
 

@@ -25,10 +25,11 @@ from kube_actors.host.time_skipping.waits import (
     Wait,
     decode,
     restarted_call,
+    survives_interruption,
 )
 
 _RESTART_UNLESS_HANDLED: Final = -514
-_INTERRUPTED: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
+INTERRUPTIONS: Final = (-errno.EINTR, -512, -513, _RESTART_UNLESS_HANDLED, -516)
 """The results of an interrupted call, with the kernel's internal codes for restarting it."""
 _STOP_SIGNALS: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 _RECENCY: Final = attrgetter("recency")
@@ -145,7 +146,7 @@ class Thread:
     def read(self) -> Wait:
         """Find out what it does, if it has run since it was last read."""
         if self.is_paused:
-            self.wait, self.process.status = ENDLESS, b""
+            self.wait = ENDLESS
             return ENDLESS
         try:
             self.wait = self._read()
@@ -214,8 +215,11 @@ class Thread:
 
     def status(self) -> bytes:
         """Return its file ``status`` in /proc."""
-        status = self.process.status = os.pread(self._files[2], 16384, 0)
-        return status
+        return os.pread(self._files[2], 16384, 0)
+
+    def may_be_interrupted(self) -> bool:
+        """Check that its wait would go on unchanged after a stop."""
+        return not self.is_paused and survives_interruption(self._call, self._last.arguments)
 
     def _is_last(self, call: int, arguments: Arguments, status: bytes, sleeps_max: int) -> bool:
         """Check that this is the last wait still, and no later one with the same arguments.
@@ -273,7 +277,7 @@ class Thread:
         self.open()
         registers = ptrace.Registers(self.number)
         call, result = registers.words[ptrace.ORIG_RAX], registers.words[ptrace.RAX]
-        if call < 0 or result not in _INTERRUPTED or not self.process.is_shifted:
+        if call < 0 or result not in INTERRUPTIONS or not self.process.is_shifted:
             return
         arguments = registers.arguments
         if before is _State.EXPIRING and arguments == self._last.arguments:

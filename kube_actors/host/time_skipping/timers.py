@@ -31,6 +31,13 @@ from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
 from kube_actors.host.time_skipping.waits import Arguments
 
 _SI_TIMER: Final = -2
+_OVERRUNS_MAX: Final = (1 << 31) - 1
+_TIMER_INFO: Final = struct.Struct("<8xi4xi")
+"""The code and the timer in a ``siginfo_t``, which the overruns follow."""
+_POSIX_CALLS: Final = (
+    *(Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME),
+    *(Syscall.TIMER_GETOVERRUN, Syscall.TIMER_DELETE),
+)
 _SET_TICKS: Final = 0x40085400
 _TIMERFD: Final = "anon_inode:[timerfd]"
 _PARKED: Final = packed(100 * 365 * 86400 * SECOND)
@@ -47,6 +54,54 @@ class _Timer:
         return packed(self.interval_ns, unit_ns) + packed(left_ns, unit_ns)
 
 
+class _Signal:
+    """The signal of a POSIX timer. Only one is queued at a time; further expirations are overruns.
+
+    Attributes:
+        overruns: Those of the signal that is queued, or None if none is.
+        delivered_overruns: Those of the last signal that the program has taken.
+    """
+
+    def __init__(self, pid: int, timer: int, description: bytes) -> None:
+        number, value = field(description, b"signal").split(b"/")
+        kind, _, target = field(description, b"notify").partition(b"/")
+        self._pid, self._timer, self._is_silent = pid, timer, kind == b"none"
+        self._number, self._value = int(number), int(value, 16)
+        self._thread = int(target[4:]) if target.startswith(b"tid") else 0
+        self.overruns: int | None = None
+        self.delivered_overruns = 0
+
+    def send(self, times: int) -> None:
+        """Report that many expirations."""
+        if self._is_silent:
+            return
+        self.notice_delivery()
+        if self.overruns is not None:
+            self.overruns = min(self.overruns + times, _OVERRUNS_MAX)
+            return
+        self.overruns = min(times - 1, _OVERRUNS_MAX)
+        fields = (self._number, 0, _SI_TIMER, self._timer, self.overruns, self._value)
+        call: tuple[int, ...] = (Syscall.RT_SIGQUEUEINFO, self._pid)
+        if self._thread:
+            call = (Syscall.RT_TGSIGQUEUEINFO, self._pid, self._thread)
+        info = struct.pack("<iii4xiiQ96x", *fields)
+        ptrace.checked(ptrace.libc.syscall(*call, self._number, info))
+
+    def deliver(self) -> int:
+        """Record that the program has taken the signal, and return its overruns."""
+        if self.overruns is not None:
+            self.delivered_overruns, self.overruns = self.overruns, None
+        return self.delivered_overruns
+
+    def notice_delivery(self) -> None:
+        """Find out whether the signal has been taken unseen, as through a signalfd."""
+        if self.overruns is not None:
+            status = read_file(f"/proc/{self._thread or self._pid}/status")
+            pending = int(field(status, b"SigPnd" if self._thread else b"ShdPnd"), 16)
+            if not pending >> (self._number - 1) & 1:
+                self.deliver()
+
+
 _Key = tuple[int, int]
 """A process and one of its POSIX timers or -1 for its alarm; or 0 and the mark of a timerfd."""
 
@@ -57,6 +112,7 @@ class Timers:
     def __init__(self, processes: Callable[[], Iterable[Process]]) -> None:
         self._processes = processes
         self._timers: dict[_Key, _Timer] = {}
+        self._signals: dict[int, dict[int, _Signal]] = {}
         self._marks = count(1)
 
     def next_due_ns(self) -> int:
@@ -80,6 +136,7 @@ class Timers:
 
     def forget(self, process: Process, *, keep_alarm: bool = False) -> None:
         """Drop the timers of a process that has ended; ``exec`` keeps only its alarm."""
+        self._signals.pop(process.pid, None)
         for pid, number in list(self._timers):
             if pid == process.pid and not (keep_alarm and number < 0):
                 del self._timers[pid, number]
@@ -98,12 +155,28 @@ class Timers:
         with suppress(OSError, ValueError):
             if call in (Syscall.ALARM, Syscall.SETITIMER, Syscall.GETITIMER):
                 result = self._alarm(process, call, arguments)
-            elif call in (Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE):
+            elif call in _POSIX_CALLS:
                 result = self._posix_timer(process, call, arguments)
             elif call in (Syscall.TIMERFD_SETTIME, Syscall.TIMERFD_GETTIME):
                 result = self._timerfd(process, call, arguments)
         if result is not None:
             registers.finish(result)
+
+    def count_overruns(self, process: Process, thread: int) -> None:
+        """Complete the signal at whose delivery a thread has stopped, if it is a timer's."""
+        if signals := self._signals.get(process.pid):
+            info = ptrace.SignalInfo(thread)
+            if info.code == _SI_TIMER and info.timer in signals:
+                info.overrun = signals[info.timer].deliver()
+                info.store()
+
+    def count_awaited_overruns(self, process: Process, info_at: int) -> None:
+        """Do the same for the signal that ``sigtimedwait`` has written to ``info_at``."""
+        signals = self._signals.get(process.pid, {})
+        code, timer = _TIMER_INFO.unpack(process.clocks.read(info_at, _TIMER_INFO.size))
+        if code == _SI_TIMER and timer in signals:
+            overruns = struct.pack("<i", signals[timer].deliver())
+            process.clocks.write(info_at + _TIMER_INFO.size, overruns)
 
     def _report(self, process: Process, key: _Key, address: int, unit_ns: int = 1) -> None:
         if address:
@@ -137,7 +210,14 @@ class Timers:
 
     def _posix_timer(self, process: Process, call: int, arguments: Arguments) -> int | None:
         key = (process.pid, arguments[0] & 0x7FFFFFFF)
+        signals = self._signals.setdefault(process.pid, {})
+        if call == Syscall.TIMER_GETOVERRUN:
+            if key[1] not in signals:
+                return None
+            signals[key[1]].notice_delivery()
+            return signals[key[1]].delivered_overruns
         if call == Syscall.TIMER_DELETE:
+            signals.pop(key[1], None)
             self._timers.pop(key, None)
             return None
         with open(f"/proc/{process.pid}/timers", "rb") as file:
@@ -147,7 +227,7 @@ class Timers:
         if call == Syscall.TIMER_GETTIME:
             self._report(process, key, arguments[1])
             return 0
-        timer = _Timer(process, partial(_notify, key, text))
+        timer = _Timer(process, signals.setdefault(key[1], _Signal(*key, text)).send)
         _arm(timer, arguments[2], clock if arguments[1] & 1 else None)
         self._report(process, key, arguments[3])
         self._set(key, timer)
@@ -228,16 +308,3 @@ def _add_ticks(process: Process, descriptor: int, mark: int, times: int) -> bool
     finally:
         os.close(borrowed)
     return is_found
-
-
-def _notify(key: _Key, description: bytes, times: int) -> None:
-    """Send the signal of a POSIX timer, as /proc/PID/timers describes it."""
-    number, value = field(description, b"signal").split(b"/")
-    kind, _, target = field(description, b"notify").partition(b"/")
-    if kind == b"none":
-        return
-    info = struct.pack("<iii4xiiQ96x", int(number), 0, _SI_TIMER, key[1], times - 1, int(value, 16))
-    call: tuple[int, ...] = (Syscall.RT_SIGQUEUEINFO, key[0])
-    if target.startswith(b"tid"):
-        call = (Syscall.RT_TGSIGQUEUEINFO, key[0], int(target[4:]))
-    ptrace.checked(ptrace.libc.syscall(*call, int(number), info))

@@ -19,7 +19,6 @@ from typing import Any, Final
 
 from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.processes import NEVER, SECOND, SharedClock
-from kube_actors.host.time_skipping.search_cache import SearchCache
 from kube_actors.host.time_skipping.threads import Thread, read_threads
 from kube_actors.host.time_skipping.tree import Tree
 from kube_actors.host.time_skipping.vdso import can_shift_now
@@ -58,9 +57,9 @@ def _target(exact_ns: int, waits: list[Wait]) -> int:
 class Tracer:
     """The loop that reads the threads, jumps, and ends the waits that are due."""
 
-    def __init__(self, root: int, channel: socket.socket, earlier: SearchCache) -> None:
+    def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
-        self._tree = Tree(root, self._clock, earlier)
+        self._tree = Tree(root, self._clock)
         self._jumps = self._stride_ns = 0
         self._holds: Counter[str] = Counter()
         self._held_ns: Counter[str] = Counter()
@@ -145,7 +144,7 @@ class Tracer:
                 return WORKS
             if cpu_ns == process.cpu_ns:
                 continue
-            process.cpu_ns, process.has_run, process.may_have_loaded = cpu_ns, True, True
+            process.cpu_ns, process.has_run = cpu_ns, True
             for thread in read_threads(process, self._tree.threads[pid].values(), cpu_ns):
                 process.cpu_ns = -1
                 if thread.wait.hold == WORKS:
@@ -182,7 +181,7 @@ class Tracer:
         exact_ns = min(tree.timers.next_due_ns(), tree.descriptors.due_ns)
         if (target_ns := _target(exact_ns, [thread.wait for thread in timed])) == NEVER:
             return _ASKED  # Only something from outside can wake a thread.
-        if hold := tree.follow_counters():
+        if hold := tree.prepare_counters():
             return hold
         if not self._all_still_sleep():
             return WORKS
@@ -238,7 +237,7 @@ class Tracer:
         elif request == "status":
             held = {
                 reason: held_ns / SECOND
-                for reason, held_ns in self._held_ns.most_common(20)
+                for reason, held_ns in (self._held_ns + tree.counters.slowed_ns).most_common(20)
                 if reason not in ("", WORKS, _ASKED)
             }
             status = (self._clock.skipped_ns / SECOND, self._jumps, held)
@@ -255,7 +254,7 @@ class Tracer:
                 thread.rescale(factor)
 
 
-def main(descriptor: int, table_address: int) -> None:
+def main(descriptor: int) -> None:
     """Trace the parent, once it says so on the socket ``descriptor``. A failure is sent back."""
     channel = socket.socket(fileno=descriptor)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # If it were ignored, no stop would be signalled.
@@ -268,7 +267,7 @@ def main(descriptor: int, table_address: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     ptrace.libc.prctl(_SET_TIMER_SLACK, ctypes.c_long(1000))
     try:
-        tracer = Tracer(os.getppid(), channel, SearchCache(os.getppid(), table_address))
+        tracer = Tracer(os.getppid(), channel)
     except OSError as error:
         channel.send(json.dumps(f"this machine does not allow ptrace ({error.strerror})").encode())
         return

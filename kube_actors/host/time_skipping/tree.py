@@ -4,17 +4,17 @@ import os
 import signal
 from contextlib import suppress
 
-from kube_actors.host.time_skipping import ptrace, readings, seccomp
+from kube_actors.host.time_skipping import kernel_times, ptrace, readings, seccomp
 from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
 from kube_actors.host.time_skipping.file_times import STATS, FileTimes
+from kube_actors.host.time_skipping.leak_checks import LeakChecks
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
-from kube_actors.host.time_skipping.search_cache import SearchCache
 from kube_actors.host.time_skipping.syscalls import Syscall
-from kube_actors.host.time_skipping.threads import Thread
+from kube_actors.host.time_skipping.threads import INTERRUPTIONS, Thread
 from kube_actors.host.time_skipping.timers import Timers
+from kube_actors.host.time_skipping.waits import WORKS
 
-_KCMP_VM = 1
 _WITHOUT_WAITING = ptrace.ALL_CHILDREN | os.WNOHANG
 
 
@@ -27,7 +27,7 @@ class Tree:
         all_threads: A view of the threads of all processes.
     """
 
-    def __init__(self, root: int, clock: SharedClock, earlier: SearchCache) -> None:
+    def __init__(self, root: int, clock: SharedClock) -> None:
         self.root, self._clock = Process(root, clock), clock
         self.processes = {root: self.root}
         self.threads: dict[int, dict[int, Thread]] = {root: {}}
@@ -36,7 +36,8 @@ class Tree:
         self._foreign = frozenset(self.root.descriptors().values())
         self.timers, self.file_times = Timers(self.processes.values), FileTimes()
         self.descriptors = Descriptors(root, self._foreign, self._traced)
-        self.counters = CycleCounters(self._call_in, earlier)
+        self.counters = CycleCounters(self._call_in)
+        self._leak_checks = LeakChecks(self.all_threads)
         while unknown := set(map(int, os.listdir(f"/proc/{root}/task"))) - self._traced_threads():
             for number in unknown:
                 self._seize(number)
@@ -64,17 +65,14 @@ class Tree:
             pass
         return had_any
 
-    def follow_counters(self) -> str:
-        """Prepare the cycle counters for a jump, and return what holds the clock, or "".
-
-        The root is left as it is, because it goes on without the tracer.
-        """
+    def prepare_counters(self) -> str:
+        """Prepare the cycle counters for a jump, and return what holds the clock, or ""."""
         for process in self.processes.values():
-            is_own = process.is_shifted and not process.shares_memory and process is not self.root
-            if process.may_have_loaded and is_own:
-                if hold := self.counters.follow(process, self.threads[process.pid].values()):
+            try:
+                if hold := self.counters.prepare_jump(process, self.threads[process.pid].values()):
                     return hold
-                process.may_have_loaded = False
+            except OSError:  # It has been killed.
+                return WORKS
         return ""
 
     def kill_descendants(self) -> None:
@@ -96,7 +94,9 @@ class Tree:
         try:
             thread = self._by_number.get(number) or self._adopt(number)
             thread.set_paused(is_paused=is_paused)
-            if is_delivery or event == ptrace.STOP_EVENT:
+            if is_delivery and self._absorbs(thread, signalled):
+                is_delivery = False
+            elif is_delivery or event == ptrace.STOP_EVENT:
                 thread.stopped(signalled, is_delivery=is_delivery)
             else:
                 request = self._stopped_in_call(thread, event)
@@ -105,7 +105,20 @@ class Tree:
             return
         except (OSError, ValueError):
             pass  # It has been killed, or holds the clock because it cannot be inspected.
-        ptrace.resume(request, number, signalled if is_delivery else 0)
+        if event == ptrace.STOP_EVENT and not is_paused and number in self._leak_checks.helpers:
+            self._leak_checks.stopped.add(number)
+        else:
+            ptrace.resume(request, number, signalled if is_delivery else 0)
+
+    def _absorbs(self, thread: Thread, signalled: int) -> bool:
+        """Look at a signal before its delivery. Return True if the program must not get it."""
+        process = thread.process
+        if signalled != signal.SIGSEGV:
+            self.timers.count_overruns(process, thread.number)
+        elif self.counters.absorbs(thread, self.threads[process.pid].values()):
+            thread.woke()
+            return True
+        return False
 
     def _call_in(self, thread: Thread, call: int, arguments: tuple[int, ...]) -> int | None:
         """Have a sleeping thread make a system call and sleep on. None if it stops for more."""
@@ -136,32 +149,64 @@ class Tree:
         process = thread.process
         if event == ptrace.SECCOMP_EVENT:
             return self._answer(thread, ptrace.Registers(thread.number))
-        thread.woke()
         if not event:
-            self.file_times.correct(process, ptrace.Registers(thread.number))
-        elif event == ptrace.EXEC_EVENT:
+            self._correct(thread, ptrace.Registers(thread.number))
+            return ptrace.CONT
+        thread.woke()
+        if event == ptrace.EXEC_EVENT:
             self._drop_threads(process)
             self.timers.forget(process, keep_alarm=True)
-            self._add_thread(process, process.pid)
-            process.shift_clocks()
+            thread = self._add_thread(process, process.pid)
+            with suppress(OSError):
+                process.shift_clocks()
+            self.counters.executed(thread)
         elif (child := ptrace.event_message(thread.number)) not in self._by_number:
             # The clock must not jump between a birth and the child's first stop.
             self._handle(*os.waitpid(child, ptrace.ALL_CHILDREN))
         return ptrace.CONT
 
+    def _correct(self, thread: Thread, registers: ptrace.Registers) -> None:
+        """Handle the exit of a call whose result may hold a time."""
+        call, process = registers.words[ptrace.ORIG_RAX], thread.process
+        if registers.words[ptrace.RAX] in INTERRUPTIONS:  # This stop replaces that of an interrupt.
+            thread.stopped(signal.SIGTRAP, is_delivery=False)
+            return
+        thread.woke()
+        if call in STATS:
+            self.file_times.correct(process, registers)
+        elif call != Syscall.RT_SIGTIMEDWAIT:
+            kernel_times.correct_result(process, registers, self.file_times)
+        elif registers.words[ptrace.RAX] > 0:
+            self.timers.count_awaited_overruns(process, registers.arguments[1])
+
     def _answer(self, thread: Thread, registers: ptrace.Registers) -> int:
         """Handle a call that the filter reported, and return the request that lets it go on."""
         call, process = registers.words[ptrace.ORIG_RAX], thread.process
-        if call in seccomp.POLLS:
+        if call in seccomp.POLLS or call in seccomp.RECEIVES or call == Syscall.RT_SIGTIMEDWAIT:
             thread.enters_poll(registers.arguments)
-            return ptrace.CONT
+            if call in seccomp.POLLS or not process.is_shifted:
+                return ptrace.CONT
+            if call in seccomp.RECEIVES:
+                has_times = kernel_times.may_get_stamps(process, registers)
+            else:
+                has_times = bool(registers.arguments[1])
+            return ptrace.SYSCALL if has_times else ptrace.CONT
         thread.woke()
+        if call == Syscall.CLONE:  # Without a tracer, the filter would make the child's calls fail.
+            registers.set_arguments(registers.arguments[0] & ~seccomp.CLONE_UNTRACED)
+            return ptrace.CONT
         if not process.is_shifted:
             return ptrace.CONT
         if call in STATS:
             return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
+        if call in seccomp.REPORTS:
+            return ptrace.SYSCALL
         if call == Syscall.CONNECT:
             process.has_connected = True
+        elif call in (Syscall.RT_SIGACTION, Syscall.PRCTL):
+            self.counters.answer(thread, registers)
+        elif call in (Syscall.PTRACE, Syscall.WAIT4):
+            self._leak_checks.answer(process, registers)
         elif call == Syscall.UTIMENSAT:
             self.file_times.note_named(process, registers)
         elif call in readings.READS:
@@ -182,10 +227,12 @@ class Tree:
         self._traced.add(pid)
         thread = self._add_thread(process, pid)
         parent = int(field(status, b"PPid"))
-        process.shift_clocks(self.processes.get(parent))
-        process.shares_memory = ptrace.libc.syscall(Syscall.KCMP, pid, parent, _KCMP_VM, 0, 0) == 0
-        if parent == self.root.pid:
-            seccomp.install_filter(pid, process.clocks)
+        with suppress(OSError):
+            process.shift_clocks(self.processes.get(parent))
+            process.shares_memory = process.has_memory_of(parent)
+            if parent == self.root.pid:
+                seccomp.install_filter(pid, process.clocks)
+        self.counters.born(thread, parent)
         return thread
 
     def _add_thread(self, process: Process, number: int) -> Thread:
@@ -201,6 +248,7 @@ class Tree:
         self.threads[process.pid].clear()
 
     def _remove(self, number: int) -> None:
+        self._leak_checks.forget(number)
         if process := self.processes.pop(number, None):
             self._drop_threads(process)
             del self.threads[number]

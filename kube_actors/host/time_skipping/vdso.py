@@ -51,8 +51,8 @@ _STUB: Final = bytes.fromhex(
 )
 _FUNCTIONS: Final = {"clock_gettime": 0x00, "gettimeofday": 0x7D, "time": 0x9F}
 _SYSCALL: Final = 0x0B
-# After the code: the skipped time, a byte that selects an adjustment, and two adjustments.
-_SKIPPED, _SELECTOR, _ADJUSTMENTS, _SIZE = 192, 200, 208, 288
+# After the code: the skipped time, a byte that selects an adjustment, two adjustments, and spare.
+_SKIPPED, _SELECTOR, _ADJUSTMENTS, _SCRATCH, _SIZE = 192, 200, 208, 288, 320
 _ADJUSTMENT: Final = struct.Struct("<5q")
 _JUMP: Final = struct.Struct("<Bi")
 _JMP: Final = 0xE9
@@ -155,7 +155,7 @@ class ShiftedClocks:
     Attributes:
         adjustment: The skew and drift of the process.
         syscall_at: The address of a ``syscall`` instruction in the process.
-        skipped_at: The address of the skipped time.
+        scratch_at: The address of 32 bytes for the argument of a system call.
     """
 
     def __init__(self, pid: int, parent: "ShiftedClocks | None" = None) -> None:
@@ -167,7 +167,7 @@ class ShiftedClocks:
             raise
         self._selected = found[_SELECTOR]
         self.adjustment = Adjustment(*_ADJUSTMENT.unpack_from(found, _ADJUSTMENTS + self._selected))
-        self.syscall_at, self.skipped_at = self._stub + _SYSCALL, self._stub + _SKIPPED
+        self.syscall_at, self.scratch_at = self._stub + _SYSCALL, self._stub + _SCRATCH
 
     def _inherit(self, parent: "ShiftedClocks") -> bytes:
         """Return the stub and its data if they are where the parent has them, or else nothing."""
@@ -193,7 +193,7 @@ class ShiftedClocks:
 
     def skip_to(self, skipped_ns: int) -> None:
         """Put all clocks this far ahead of the machine's. No thread of the process may run."""
-        os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self.skipped_at)
+        os.pwrite(self._memory, skipped_ns.to_bytes(8, "little"), self._stub + _SKIPPED)
 
     def adjust(self, adjustment: Adjustment) -> None:
         """Set skew and drift. The unused copy is written and then selected, so none reads half."""

@@ -162,6 +162,13 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
     return ENDLESS if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode) else WORKING
 
 
+def survives_interruption(call: int, arguments: Arguments) -> bool:
+    """Check that a stop cannot make a call return with only a part of its data transferred."""
+    if call == Syscall.RECVFROM:
+        return not arguments[3] & socket.MSG_WAITALL
+    return call not in _WRITES and call not in (Syscall.RECVMSG, Syscall.RECVMMSG)
+
+
 def restarted_call(sleeps_in: bytes, arguments: Arguments) -> int:
     """Tell from the kernel's function which call a ``restart_syscall`` continues."""
     if b"nanosleep" in sleeps_in:
@@ -178,6 +185,8 @@ def decode(process: Process, call: int, arguments: Arguments, foreign: Collectio
     """
     if call in _TIMED:
         return _TIMED[call](process, arguments)
+    if call == Syscall.RECVMMSG and arguments[4]:  # The kernel checks it at each datagram.
+        return Wait(hold=f"{process.name} waits in recvmmsg with a timeout, which is not understood")
     if call in _READS or call in _WRITES:
         return _transfer(process, call, arguments[0] & 0xFFFFFFFF, foreign)
     if call < 0:  # a page fault

@@ -17,8 +17,8 @@ GO = "GOGC=800 GOMAXPROCS=1 go build -gcflags='all=-l -dwarf=false' -ldflags=-w"
 JAVAC = "javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC"
 ROWS = {
     # The programs that it needs, the command that builds it, its own, and its number of waits.
-    "C": ("gcc", f"gcc {C}", "./waits", 67),
-    "C, static with musl": ("musl-gcc", f"musl-gcc -static {C}", "./waits", 67),
+    "C": ("gcc", f"gcc {C}", "./waits", 82),
+    "C, static with musl": ("musl-gcc", f"musl-gcc -static {C}", "./waits", 82),
     "Python": ("sleep", "", f"{sys.executable} {PROGRAMS}/waits.py.txt", 10),
     "bash": ("bash", "", f"bash {PROGRAMS}/waits.sh", 7),
     "Node.js": ("node", "", f"node {PROGRAMS}/waits.js", 7),

@@ -5,18 +5,16 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
-from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from tests.host.time_skipping.driver import skipped
 from tests.programs import find_program
 
 pytestmark = pytest.mark.system("gcc")
 
 PROGRAMS = Path(__file__).with_name("programs")
-WITHOUT_RIGHTS = ("setpriv", "--bounding-set=-sys_admin,-checkpoint_restore")
+WITHOUT_RIGHTS = ("setpriv", "--bounding-set=-sys_ptrace,-dac_override,-dac_read_search")
 GO_ASSEMBLY = "TEXT ·cycles(SB),4,$0-8\nRDTSC\nMOVL AX, ret+0(FP)\nMOVL DX, ret+4(FP)\nRET\n"
 GO = """
 package main
@@ -57,43 +55,34 @@ def test_each_read_measures_a_sleep_as_in_real_time(options):
     build("-DLIBRARY", "-shared", name="kept.so")
     for copy in ("real.so", "skipped.so"):
         shutil.copy("kept.so", copy)
-    # Root could open even a deleted library.
-    prefix = WITHOUT_RIGHTS if os.geteuid() == 0 and shutil.which("setpriv") else ()
     words = ["./cycles", "1", "./kept.so", "./real.so"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as real:
         script = "subprocess.run(['./cycles', '60', './kept.so', './skipped.so'])"
-        lines, status = skipped(script, prefix=prefix)
+        lines, status = skipped(script)
         expected, real_lengths = table(real.communicate()[0].splitlines())
     outcomes, lengths = table(lines)
-    assert len(expected) == 16
+    assert len(expected) == 27
     assert outcomes == expected
     assert {name: units for name, units in real_lengths.items() if units < 0.99} == {}
     assert {name: units for name, units in lengths.items() if not 0.99 < units < 1.1} == {}
-    assert status.skipped_s > 16 * 55
+    assert status.skipped_s > 27 * 55
     assert status.notes == []
 
 
-def test_two_million_reads_are_quick_and_never_step_back():
+def test_frequent_reads_never_step_back_and_are_named_once_they_are_slow():
     build("-O2")
-    (line,), status = skipped("subprocess.run(['./cycles', '1000'])")
-    steps_back, cpu_s = map(float, line.split())
-    assert steps_back == 0
-    assert cpu_s < 1  # A trap at each would take many seconds.
+    lines, status = skipped("subprocess.run(['./cycles', '1000'])")
+    assert lines == ["0"]
     assert status.skipped_s > 900
+    assert list(status.held_s) == ["cycles reads the cycle counter often, which slows it down"]
 
 
-def test_a_read_without_room_for_a_jump_holds_the_clock_and_is_named():
-    build("-DCRAMPED")
-    lines, status = skipped("""
-        subprocess.run(["./cycles", "2"], stdout=subprocess.DEVNULL)
-        print(time_skipping.skipping_status().skipped_s)
-        time.sleep(1000)
-    """)
-    assert lines == ["0.0"]
-    assert status.skipped_s > 900
-    assert status.notes == [
-        "some waiting was in real time: the cycle counter of cycles cannot be shifted in cycles"
-    ]
+def test_a_program_that_cannot_be_inspected_still_reads_the_counter():
+    Path("hidden.c").write_text("int main(void) { return !__builtin_ia32_rdtsc(); }")
+    subprocess.run([find_program("gcc"), "hidden.c", "-o", "hidden"], check=True)
+    Path("hidden").chmod(0o111)
+    prefix = WITHOUT_RIGHTS if os.geteuid() == 0 else ()
+    assert skipped("print(subprocess.run('./hidden').returncode)", prefix=prefix)[0] == ["0"]
 
 
 @pytest.mark.system("go")
@@ -108,18 +97,6 @@ def test_assembly_in_a_go_program_measures_a_sleep(tmp_path, monkeypatch):
     (line,), status = skipped("subprocess.run('./cycles', stderr=subprocess.STDOUT)")
     assert float(line) == pytest.approx(2, abs=0.1)
     assert status.notes == []
-
-
-def test_a_second_session_shifts_the_counter_from_what_the_first_has_found():
-    build("-O2")
-    build("-DLIBRARY", "-shared", name="kept.so")
-    shutil.copy("kept.so", "deleted.so")
-    before = """
-        with time_skipping.skipped_time(sys.exit):
-            subprocess.run(["./cycles", "60"], stdout=subprocess.DEVNULL)
-    """
-    lines, _ = skipped("subprocess.run(['./cycles', '60', './kept.so', './deleted.so'])", before)
-    assert list(table(lines)[1].values()) == [pytest.approx(1, abs=0.1)] * 16
 
 
 @pytest.mark.system("valkey-server")
@@ -140,10 +117,3 @@ def test_valkey_runs_its_periodic_work_at_its_rate():
     assert received == "b''"
     assert 20 <= float(waited_s) < 25
     assert status.skipped_s > 10
-
-
-def test_the_status_of_a_thread_that_was_exiting_does_not_hold_the_clock(monkeypatch):
-    monkeypatch.setattr(CycleCounters, "_change_all", lambda *_: "")
-    process = SimpleNamespace(pid=os.getpid(), name="server", clocks=None, status=b"State:\tR\n")
-    thread = SimpleNamespace(status=Path("/proc/self/status").read_bytes)
-    assert CycleCounters(None, None).follow(process, [thread]) == ""

@@ -14,14 +14,20 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/msg.h>
 #include <sys/select.h>
 #include <sys/sem.h>
 #include <sys/signalfd.h>
+#include <sys/shm.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysinfo.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
+#include <sys/times.h>
+#include <sys/timex.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -116,6 +122,36 @@ static long status_of_child(void) {
     int status;
     return wait(&status), status;
 }
+/* Whether a time in whole seconds is that many units ago. In real time, a unit is too short to tell. */
+static long aged(long stamp, int units) { return labs(time(NULL) - stamp - units * unit) < 20; }
+/* A socket that has one datagram from before a sleep, and one from after it. */
+static int stamped(int option, int value) {
+    int made = socket(AF_INET, SOCK_DGRAM, 0);
+    struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+    bind(made, &address, sizeof address), getsockname(made, &address, &(socklen_t){sizeof address});
+    if (option) setsockopt(made, SOL_SOCKET, option, &value, sizeof value);
+    else ioctl(made, 0x8906, &(struct timeval){0});
+    poll(NULL, 0, 50); /* The kernel switches timestamps on in the background. */
+    connect(made, &address, sizeof address), send(made, "", 1, 0), sleep(unit), send(made, "", 1, 0);
+    return made;
+}
+static long stamp_of(int socket, int is_batch) {
+    long control[16] = {0};
+    struct mmsghdr message = {{.msg_control = control, .msg_controllen = sizeof control}};
+    is_batch ? recvmmsg(socket, &message, 1, 0, NULL) : recvmsg(socket, &message.msg_hdr, 0);
+    return control[2];
+}
+static long stamps(int socket, int is_batch) { long first = stamp_of(socket, is_batch); return aged(first, 1) + aged(stamp_of(socket, is_batch), 0); }
+static long last_stamp(int request) { long t[2]; int s = stamped(0, 0); return recv(s, t, 1, 0), ioctl(s, request, t), aged(t[0], 1); }
+/* A timer that expires about ten times while its signal is blocked. */
+static timer_t overrun_timer(sigset_t *set) {
+    timer_t made;
+    struct timespec tenth = {unit / 10, unit % 10 * 100000000};
+    sigemptyset(set), sigaddset(set, SIGRTMIN), sigprocmask(SIG_BLOCK, set, NULL);
+    timer_create(CLOCK_MONOTONIC, &(struct sigevent){.sigev_signo = SIGRTMIN}, &made);
+    return timer_settime(made, 0, &(struct itimerspec){tenth, tenth}, NULL), poll(NULL, 0, unit * 1050), made;
+}
+static void note_overruns(int number, siginfo_t *info, void *context) { caught += info->si_overrun >= 8 ? 1 : 100; }
 
 #define SPAN (&(struct timespec){unit})
 #define AT(clock) (&(struct timespec[]){in(clock, 1)}[0])
@@ -206,6 +242,32 @@ static long status_of_child(void) {
          sleep(unit); close(f); return status_of_child()) \
     CASE(raw_clocks, struct timespec t; struct timeval v; sleep(unit); long before = time(NULL); syscall(SYS_clock_gettime, CLOCK_REALTIME, &t); \
          syscall(SYS_gettimeofday, &v, NULL); return (t.tv_sec >= before) + (v.tv_sec >= before) + (syscall(SYS_time, NULL) >= before - 1)) \
+    CASE(times, long before = times(NULL); sleep(unit); return times(NULL) - before >= unit * 99) \
+    CASE(sysinfo, struct sysinfo s; sleep(unit); sysinfo(&s); return labs(s.uptime - in(CLOCK_BOOTTIME, 0).tv_sec) < 20) \
+    CASE(adjtimex, struct timex a = {0}, b = {0}; sleep(unit); syscall(SYS_adjtimex, &a); syscall(SYS_clock_adjtime, 0, &b); \
+         return aged(a.time.tv_sec, 0) + aged(b.time.tv_sec, 0)) \
+    CASE(every_clock, int ids[] = {0, 1, 4, 5, 6, 7, 11}, right = 0; double before[7]; for (int i = 0; i < 7; i++) before[i] = seconds(in(ids[i], 0)); \
+         sleep(unit); for (int i = 0; i < 7; i++) right += seconds(in(ids[i], 0)) - before[i] > unit * 0.9; return right) \
+    CASE(so_timestamp, return stamps(stamped(29, 1), 0)) \
+    CASE(so_timestampns, return stamps(stamped(35, 1), 1)) \
+    CASE(so_timestamping, return stamps(stamped(37, 24), 0)) \
+    CASE(so_timestamp_new, return stamps(stamped(63, 1), 0)) \
+    CASE(siocgstamp, return last_stamp(0x8906)) \
+    CASE(siocgstampns, return last_stamp(0x8907)) \
+    CASE(recvmsg_timeout, timed(pair[0], SO_RCVTIMEO); send_after(0.5, SIGWINCH); long control[4]; \
+         return recvmsg(pair[0], &(struct msghdr){NULL, 0, &(struct iovec){&word, 1}, 1, control, sizeof control}, 0)) \
+    CASE(ipc_times, struct msqid_ds q; struct semid_ds s; struct shmid_ds m; sleep(unit); \
+         int a = msgget(0, 0600), b = semget(0, 1, 0600), c = shmget(0, 1, 0600); \
+         msgctl(a, IPC_STAT, &q), semctl(b, 0, IPC_STAT, &s), shmctl(c, IPC_STAT, &m); \
+         msgctl(a, IPC_RMID, NULL), semctl(b, 0, IPC_RMID), shmctl(c, IPC_RMID, NULL); \
+         return aged(q.msg_ctime, 0) + aged(s.sem_ctime, 0) + aged(m.shm_ctime, 0) + q.msg_stime + s.sem_otime + m.shm_atime) \
+    CASE(awaited_overruns, sigset_t set; siginfo_t info; timer_t t = overrun_timer(&set); sigwaitinfo(&set, &info); \
+         return (info.si_overrun >= 8) + (timer_getoverrun(t) == info.si_overrun)) \
+    CASE(handled_overruns, sigset_t set; timer_t t = overrun_timer(&set); \
+         sigaction(SIGRTMIN, &(struct sigaction){.sa_sigaction = note_overruns, .sa_flags = SA_SIGINFO}, NULL); \
+         return sigsuspend(&none), caught + (timer_getoverrun(t) >= 8)) \
+    CASE(signalfd_overruns, sigset_t set; struct signalfd_siginfo info[4]; timer_t t = overrun_timer(&set); \
+         long size = read(signalfd(-1, &set, 0), info, sizeof info); return size + (timer_getoverrun(t) >= 8)) \
     CASE(touch, struct stat s; int f = fileno(tmpfile()); sleep(unit); long before = time(NULL); futimens(f, NULL); \
          return fstat(f, &s), s.st_mtime >= before - 1) \
     CASE(file_ages, struct stat s; int f = fileno(tmpfile()); write(f, "a", 1); long before = time(NULL); sleep(unit); \
