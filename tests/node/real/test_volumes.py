@@ -1,5 +1,9 @@
 """Volumes as containers see them; see docs/differences.md."""
 
+import sys
+import tempfile
+from pathlib import Path
+
 import psutil
 import pytest
 
@@ -183,3 +187,33 @@ def test_trust_bundles_are_one_file_that_follows_them(site: Site) -> None:
     assert site.exec("p", "cat /v/ca /v/none").split() == ROOT.split()
     publish("b", ROOT + other, "now")
     site.comes(lambda: site.exec("p", "grep -c BEGIN /v/ca"), "2")
+
+
+COVERED = [
+    pytest.param(Path(sys.prefix), id="the environment"),
+    pytest.param(Path(sys.prefix).parent, id="the project"),
+    pytest.param(Path(*Path(sys.prefix).parts[:2]), id="its top directory"),
+    pytest.param(Path(tempfile.gettempdir()), id="the temporary directory"),
+]
+
+
+@pytest.mark.parametrize("path", [each for each in COVERED if sys.prefix != sys.base_prefix])
+@pytest.mark.parametrize("kind", ["configMap", "emptyDir", "hostPath"])
+def test_a_volume_may_cover_the_python_of_the_cluster(
+    site: Site, kind: str, path: Path, tmp_path: Path
+) -> None:
+    put(site, "configMap", "m", "text")
+    (tmp_path / "k").write_text("text")
+    fields = {"configMap": "name: m", "emptyDir": "", "hostPath": f"path: {tmp_path}"}[kind]
+    mounts = f"volumeMounts: [{{name: v, mountPath: {path}, readOnly: {kind != 'emptyDir'}}}]"
+    spec = f"volumes: [{{name: v, {kind}: {{{fields}}}}}]"
+    script = f'{sys.executable} -c "import attrs; print(attrs.__name__)"; cat {path}/k 2>&- || :'
+    assert site.says(script, mounts, spec) == ("attrs" if kind == "emptyDir" else "attrs text")
+    assert list(tmp_path.iterdir()) == [tmp_path / "k"]
+
+
+def test_a_volume_may_be_mounted_inside_a_config_map(site: Site) -> None:
+    put(site, "configMap", "m", "text")
+    mounts = "volumeMounts: [{name: v, mountPath: /v}, {name: v, mountPath: /v/a/b}]"
+    spec = "volumes: [{name: v, configMap: {name: m}}]"
+    assert site.says("cat /v/k /v/a/b/k", mounts, spec) == "text text"

@@ -16,7 +16,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.node.runtimes import MemoryVolume, Mount, RuntimeRefused, SandboxConfig
-from kube_actors.node.runtimes.process.sandbox import launching
+from kube_actors.node.runtimes.process.sandbox import host_paths, launching
 from kube_actors.node.runtimes.process.sandbox.isolation import warn_once
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
@@ -327,3 +327,15 @@ async def test_a_holder_that_is_refused_leaves_no_pipe_of_its_container(
             await bench.start("sleep", "100")
         assert len(begun) == 2
         assert not {*begun} & {*held_here()}
+
+
+@pytest.mark.usefixtures("isolated")
+@pytest.mark.parametrize("read_only", [False, True])
+async def test_a_volume_over_the_interpreters_files_shows_only_its_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, read_only: bool
+) -> None:
+    packages = volume(tmp_path, "packages")
+    monkeypatch.setattr(host_paths, "python_paths", lambda: (str(packages),))
+    mount = Mount(str(tmp_path), volume(tmp_path, key="value"), read_only)
+    async with open_bench(tmp_path / "node", "auto") as bench:
+        assert await said(bench, f"ls -A {tmp_path}", mounts=(mount,)) == ["key"]

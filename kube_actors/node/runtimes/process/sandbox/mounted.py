@@ -6,14 +6,17 @@ process exits.
 """
 
 import os
-import stat
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kube_actors.node.images import Image, python_paths, site_directories
+from kube_actors.node.images import Image, site_directories
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.process.sandbox.host_paths import (
+    PRIVATE,
+    host_paths,
+    make_mount_points,
+)
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.sandbox.seccomp import compiled
 from kube_actors.node.runtimes.process.sandbox.volumes import Volumes, clean
@@ -26,11 +29,6 @@ from kube_actors.node.runtimes.security import (
     User,
 )
 from kube_actors.serialization import remove_tree
-
-# A container gets its own copy of these; all other host directories are overlaid.
-_PRIVATE = ("dev", "proc", "run", "sys", "tmp")
-_OF_PROGRAMS = ("bin", "sbin", "lib", "lib64", "libexec", "pyvenv.cfg")
-_OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
 
 class MountedSandbox:
@@ -58,17 +56,12 @@ class MountedSandbox:
         uid = os.geteuid() if asked.user is None else asked.user
         gid = os.getegid() if asked.group is None else asked.group
         self.user = User.of(uid, gid, asked.groups if has_users else ())
-        named = (*image.entrypoint, *image.arguments)
-        if bare:
-            shown, closed = _programs(named), list[str]()
-        else:
-            shown, closed = _unreachable(
-                (*python_paths(), *named), self.user if has_users else None
-            )
+        shown, closed = host_paths(config, image, self.user if has_users else None, bare=bare)
         ours = [Mount(path, Path(path), True) for path in shown]
         covers = [Mount(path, directory / f"cover-{n}") for n, path in enumerate(closed)]
         guarded = not config.security.privileged
         volumes = Volumes(config, directory / "message", (*covers, *ours, pod.shared_memory))
+        make_mount_points(volumes.mounts, hidden)
         self.termination_message = volumes.termination_message
         for place in (directory / "root", *(cover.host_path for cover in covers)):
             place.mkdir(exist_ok=True)
@@ -134,45 +127,5 @@ def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]
 
 def _top_level(*, links_only: bool) -> list[str]:
     """Return the host's top-level directories and links that a container sees."""
-    entries = [entry for entry in os.scandir("/") if entry.name not in (*_PRIVATE, "lost+found")]
+    entries = [entry for entry in os.scandir("/") if entry.name not in (*PRIVATE, "lost+found")]
     return sorted(e.path for e in entries if e.is_symlink() or (e.is_dir() and not links_only))
-
-
-def _programs(named: Sequence[str]) -> list[str]:
-    """Return the host paths of programs and libraries, including this Python installation."""
-    pythons = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix))
-    tops = dict.fromkeys(("/", "/usr", "/usr/local", *pythons))
-    every = [*(Path(top, name) for top in tops for name in _OF_PROGRAMS), *map(Path, _OF_LINKING)]
-    # Skip top-level symbolic links: the launcher recreates them anyway.
-    found = [e for e in every if e.exists() and not (len(e.parts) == 2 and e.is_symlink())]
-    files = (Path(each) for each in named if each.startswith("/") and os.path.isfile(each))
-    return [*map(str, (*found, *(e for e in files if set(e.parents).isdisjoint(every))))]
-
-
-def _unreachable(paths: Sequence[str], user: User | None) -> tuple[list[str], list[str]]:
-    """Find the host paths that a container needs, but reaches only through mounts of their own.
-
-    They lie below a directory that containers replace, such as /tmp, or that ``user`` may not
-    enter, such as /root. Returns them, and the directories of the second kind. Those are replaced
-    by empty ones, so that nothing else in them becomes readable.
-    """
-    shown: list[Path] = []
-    closed: set[Path] = set()
-    for path in sorted({Path(os.path.normpath(path)) for path in paths if path.startswith("/")}):
-        if len(path.parts) <= 2 or not os.path.exists(path) or set(shown) & set(path.parents):
-            continue
-        if path.parts[1] in _PRIVATE:
-            shown.append(path)
-        elif user and (barriers := [up for up in path.parents if not _may_enter(up, user)]):
-            shown.append(path)
-            closed.add(barriers[-1])
-    return list(map(str, shown)), sorted(map(str, closed))
-
-
-def _may_enter(directory: Path, user: User) -> bool:
-    if user.uid == 0:
-        return True
-    found = directory.stat()
-    if found.st_uid == user.uid:
-        return bool(found.st_mode & stat.S_IXUSR)
-    return bool(found.st_mode & (stat.S_IXGRP if found.st_gid in user.groups else stat.S_IXOTH))

@@ -1,5 +1,6 @@
 """Builds a container's root file system in its new process, before exec."""
 
+import errno
 import marshal
 import os
 import stat
@@ -76,14 +77,41 @@ def build_container_root(order: dict[str, Any]) -> WritableLayer:
     _guard(order)
     # Before the mounts, which would create a directory above a volume for root, and again in them.
     _make_owned(order)
+    of_pod = {path for path, _, volume, *_ in order["mounts"] if volume}
     for path, tree in mounts:
-        _attach(tree, path)
+        try:
+            _attach(tree, path)
+        except OSError as error:
+            if error.errno != errno.EROFS:
+                raise
+            if path in of_pod:
+                raise Refused(0, f"{path} cannot be created in a read-only volume") from None
+            _add_mount_point(os.path.realpath(path), _is_directory(tree))
+            _attach(tree, path)
     _make_owned(order)
     os.makedirs(order["directory"], exist_ok=True)
     if order["sealed"]:
         layer.seal()
         seal(os.open("/", os.O_PATH))
     return layer
+
+
+def _add_mount_point(path: str, is_directory: bool) -> None:
+    """Add an entry to a read-only host directory, by covering it with mounts of its own entries."""
+    directory = os.path.dirname(path)
+    while not os.path.exists(directory):
+        directory = os.path.dirname(directory)
+    entries = list(os.scandir(directory))
+    links = {each.path: os.readlink(each.path) for each in entries if each.is_symlink()}
+    trees = {each.path: clone_tree(each.path) for each in entries if each.path not in links}
+    mode = stat.S_IMODE(os.stat(directory).st_mode)
+    mount("tmpfs", directory, "tmpfs", MS_NOSUID | MS_NODEV, f"mode={mode:o}")
+    for place, target in links.items():
+        os.symlink(target, place)
+    for place, tree in trees.items():
+        _attach(tree, place)
+    _make(path, is_directory)
+    seal(os.open(directory, os.O_PATH))
 
 
 def _make_owned(order: dict[str, Any]) -> None:
