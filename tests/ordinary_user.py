@@ -14,10 +14,10 @@ _ROOT = Path(__file__).parents[1]
 _OFFLINE = ("--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 
 
-def as_user(home, *, has_subordinate_ids=True, is_offline=True):
+def as_user(home, *, has_subordinate_ids=True, is_offline=True, ranges="700000:65536"):
     """Return the words before a command. ``home`` becomes that user's, and must be reachable."""
     os.chown(home, UID, UID)
-    script = [sys.executable, "-I", __file__, str(home), "1" * has_subordinate_ids]
+    script = [sys.executable, "-I", __file__, str(home), ranges if has_subordinate_ids else ""]
     if not is_offline:
         return ["unshare", "--mount", *script]
     # The shell stays, since PID 1 has signals of its own.
@@ -52,17 +52,17 @@ def _open_up(paths):
         os.close(descriptor)
 
 
-def _main(home, has_subordinate_ids, *command):
+def _main(home, ranges, *command):
     os.umask(0o022)
     _open_up(map(Path, (sys.prefix, sys.base_prefix, _ROOT)))
     _mount("-t", "tmpfs", "-o", "mode=755", "none", "/run")
     runtime = Path("/run/user", str(UID))
     runtime.mkdir(0o700, parents=True)
     os.chown(runtime, UID, UID)
-    ids = f"{NAME}:700000:65536\n" if has_subordinate_ids else ""
+    ids = "".join(f"{NAME}:{each}\n" for each in ranges.split())
     files = {
         "passwd": Path("/etc/passwd").read_text() + f"{NAME}:x:{UID}:{UID}::{home}:/bin/sh\n",
-        "group": Path("/etc/group").read_text() + f"{NAME}:x:{UID}:\n",
+        "group": Path("/etc/group").read_text() + f"{NAME}:x:{UID}:\nsecond:x:{UID + 1}:{NAME}\n",
         "subuid": ids,
         "subgid": ids,
     }

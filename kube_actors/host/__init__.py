@@ -70,6 +70,7 @@ if TYPE_CHECKING:
         has_subordinate_ids,
         is_real_root,
         mapped_ranges,
+        mapping_command,
     )
     from kube_actors.host.user_namespace import (
         as_namespace_root,
@@ -108,6 +109,7 @@ else:
                 "has_subordinate_ids",
                 "is_real_root",
                 "mapped_ranges",
+                "mapping_command",
             ],
             "kube_actors.host.user_namespace": [
                 "as_namespace_root",
@@ -171,6 +173,7 @@ __all__ = [
     "has_subordinate_ids",
     "is_real_root",
     "mapped_ranges",
+    "mapping_command",
     "resolver_files",
     "start_outside",
 ]

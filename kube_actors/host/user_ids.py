@@ -51,14 +51,30 @@ def user_name() -> str:
 
 
 def parse_ranges(text: str, owners: tuple[str, ...]) -> list[Range]:
-    """Return the ranges of these owners in the text of subuid(5), without overlapping ones."""
+    """Return the ranges of these owners in the text of subuid(5), with each ID only once.
+
+    Stored files depend on the order: that of the text, and then the rest of overlapping ranges.
+    """
     ranges: list[Range] = []
+    overlapping: list[Range] = []
     for owner, *numbers in (line.strip().split(":") for line in text.splitlines()):
         if owner in owners and len(numbers) == 2 and all(map(str.isdecimal, numbers)):
-            first, count = map(int, numbers)
-            if count and all(first >= at + size or at >= first + count for at, size in ranges):
-                ranges.append((first, count))
+            listed = int(numbers[0]), int(numbers[1])
+            is_new = _without(listed, ranges) == [listed]
+            (ranges if is_new else overlapping).append(listed)
+    for listed in overlapping:
+        ranges += _without(listed, ranges)
     return ranges
+
+
+def _without(whole: Range, taken: list[Range]) -> list[Range]:
+    """Return the parts of a range that none of the ``taken`` ranges has."""
+    parts, start, end = [], whole[0], sum(whole)
+    for first, count in (*sorted(taken), (end, 0)):
+        if start < min(first, end):
+            parts.append((start, min(first, end) - start))
+        start = max(start, first + count)
+    return parts
 
 
 def granted_ranges(kind: str) -> list[Range]:
@@ -72,6 +88,25 @@ def granted_ranges(kind: str) -> list[Range]:
         text = "\n".join(b":".join(line.split()[1:]).decode(errors="replace") for line in lines)
         ranges = parse_ranges(text, (name,))
     return ranges
+
+
+def mapping_command() -> str:
+    """Return a command below which a program has all of this user's subordinate IDs."""
+    if max(len(granted_ranges("uid")), len(granted_ranges("gid"))) > 1:
+        return "podman unshare"  # The option --map-auto takes only the first range.
+    return "unshare --map-auto --map-root-user"
+
+
+def login_group() -> str | None:
+    """Return this user's primary group if the process has another, as after ``newgrp``."""
+    import grp
+    import pwd
+
+    try:
+        gid = pwd.getpwuid(os.geteuid()).pw_gid
+        return None if gid == os.getegid() else grp.getgrgid(gid).gr_name
+    except KeyError:
+        return None
 
 
 def map_subordinate_ids(pid: int) -> str:

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from kube_actors.host import user_ids
 from kube_actors.host.features import FEATURES, namespaces
 from kube_actors.host.user_ids import parse_ranges
 from tests.namespaces import offline, without_namespaces
@@ -14,7 +15,7 @@ from tests.powerless import powerless
 
 def test_subordinate_ids_are_those_of_the_name_and_of_the_number_without_overlaps():
     text = "bob:1:9\nann:100:50\n# ann:1:1\n7:200:10\nann:149:9\nann:x:1\nann:300:0\nann\n"
-    assert parse_ranges(text, ("ann", "7")) == [(100, 50), (200, 10)]
+    assert parse_ranges(text, ("ann", "7")) == [(100, 50), (200, 10), (150, 8)]
 
 
 @pytest.mark.parametrize(
@@ -90,6 +91,7 @@ def test_ids_that_only_a_tracer_keeps_away_need_unshare(monkeypatch, tracer, rem
     monkeypatch.setattr(namespaces, "has_other_ids", lambda: False)
     monkeypatch.setattr(namespaces, "find_program", str)
     monkeypatch.setattr(namespaces, "granted_ranges", lambda kind: [(1, 1)])
+    monkeypatch.setattr(user_ids, "granted_ranges", lambda kind: [(1, 1)])
     monkeypatch.setattr(namespaces.NAMESPACES, "lack", lambda: None)
     monkeypatch.setattr(namespaces, "_try", lambda *_, **__: "newuidmap failed")
     monkeypatch.setattr(namespaces.Path, "read_bytes", lambda _: b"\nTracerPid:\t%d\n" % tracer)

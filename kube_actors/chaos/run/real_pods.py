@@ -13,7 +13,7 @@ from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, name_of
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec
-from kube_actors.host import has_other_ids, is_real_root
+from kube_actors.host import has_other_ids, is_real_root, mapping_command
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
@@ -34,7 +34,7 @@ def lacks_of(cluster: Cluster) -> dict[str, str]:
     needed += [NFTABLES] * bool(nodes and cluster.wiring.fabric is None)
     lacks = {feature.name: feature.obstacle() for feature in needed if feature.lack()}
     if not has_other_ids() and any(node.runtime in IMAGE_RUNTIMES for node in nodes):
-        unmapped = "run this below `unshare --map-auto --map-root-user`"
+        unmapped = f"run this below `{mapping_command()}`"
         lacks[SUBORDINATE_IDS.name] = SUBORDINATE_IDS.obstacle() or unmapped
     if nodes and not is_real_root():
         lacks["root"] = "a privileged container has no more rights than you"

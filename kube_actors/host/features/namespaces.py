@@ -18,7 +18,9 @@ from kube_actors.host.features.feature import (
 from kube_actors.host.user_ids import (
     granted_ranges,
     has_other_ids,
+    login_group,
     map_subordinate_ids,
+    mapping_command,
     parse_ranges,
     user_name,
 )
@@ -98,9 +100,12 @@ def _subordinate_ids() -> Lack | None:
     if remedies:
         return Lack(reason, " && ".join(remedies))
     if problem := _try("ids", meanwhile=map_subordinate_ids):
+        if "owned by a different user" in problem and (group := login_group()):
+            reason = f"newuidmap accepts only your primary group {group}, which `newgrp` replaces"
+            return Lack(reason, f"run `newgrp {group}`, which keeps your other groups")
         if b"\nTracerPid:\t0\n" not in Path("/proc/self/status").read_bytes():
             reason = "they cannot be mapped under a tracer, such as that of skipped time"
-            return Lack(reason, "run this below `unshare --map-auto --map-root-user`")
+            return Lack(reason, f"run this below `{mapping_command()}`")
         return Lack(problem, "run this outside any sandbox that disables set-user-ID programs")
     return None
 

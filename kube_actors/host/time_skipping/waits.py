@@ -186,7 +186,9 @@ def decode(process: Process, call: int, arguments: Arguments, foreign: Collectio
     if call in _TIMED:
         return _TIMED[call](process, arguments)
     if call == Syscall.RECVMMSG and arguments[4]:  # The kernel checks it at each datagram.
-        return Wait(hold=f"{process.name} waits in recvmmsg with a timeout, which is not understood")
+        return Wait(
+            hold=f"{process.name} waits in recvmmsg with a timeout, which is not understood"
+        )
     if call in _READS or call in _WRITES:
         return _transfer(process, call, arguments[0] & 0xFFFFFFFF, foreign)
     if call < 0:  # a page fault

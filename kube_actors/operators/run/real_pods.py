@@ -15,7 +15,7 @@ from anyio.abc import ByteStream, TaskGroup
 from kube_actors.actor import ActorError
 from kube_actors.api import Object
 from kube_actors.cluster import Cluster
-from kube_actors.host import has_other_ids, real_time_only
+from kube_actors.host import has_other_ids, mapping_command, real_time_only
 from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.node.runtimes import ImageSpec, ImageState, ImageStatus
 from kube_actors.operators.plan import ImageUnusable
@@ -33,7 +33,6 @@ from kube_actors.outbound import connect_tcp
 
 _LOOK_S: Final = 0.25
 _DOMAIN: Final = "cluster.local"
-_NOT_MAPPED: Final = "run this below `unshare --map-auto --map-root-user`"
 
 
 class RealPods:
@@ -108,7 +107,9 @@ class RealPods:
     async def follow(self) -> None:
         """Keep the clock from jumping during pulls, until cancelled. Raises ImageUnusable."""
         observer = self._observer
-        one_user = "" if has_other_ids() else SUBORDINATE_IDS.obstacle() or _NOT_MAPPED
+        one_user = ""
+        if not has_other_ids():
+            one_user = SUBORDINATE_IDS.obstacle() or f"run this below `{mapping_command()}`"
         while True:
             changed = observer.next_change("pods", "events")
             for pod in self._pods():
