@@ -10,17 +10,18 @@ action before the tracer hears of it. The tracer therefore records that action, 
 """
 
 import glob
+import os
 import signal
 import struct
 import time
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from functools import cache
 from typing import Final
 
 from kube_actors.host.time_skipping import ptrace
 from kube_actors.host.time_skipping.counter_rate import MachineCounter
-from kube_actors.host.time_skipping.processes import Process, field, read_file
+from kube_actors.host.time_skipping.processes import SECOND, Process, field, read_file
 from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.threads import Thread
 from kube_actors.host.time_skipping.waits import WORKS
@@ -53,7 +54,6 @@ class _Program:
         is_free: Whether some of its threads may read the machine's counter.
         trapped: Those of its threads that certainly do not, while it is free.
         own_traps: The threads that have asked for the SIGSEGV themselves.
-        has_faulted: Whether it has had a SIGSEGV of its own.
         filters: The number of seccomp filters that it started with.
     """
 
@@ -62,7 +62,6 @@ class _Program:
         self.is_free = True
         self.trapped: set[int] = set()
         self.own_traps: set[int] = set()
-        self.has_faulted = False
         self.reads = self.retries = self.read_ns = 0
 
     @property
@@ -145,7 +144,7 @@ class CycleCounters:
             registers.finish(0)
 
     def absorbs(self, thread: Thread, threads: Collection[Thread]) -> bool:
-        """Handle the SIGSEGV at which a thread has stopped. Return False to deliver the signal."""
+        """Handle the SIGSEGV at which a thread has stopped. Return False if it is to be sent."""
         process = thread.process
         if not (process.is_shifted and (program := self._programs.get(process.pid))):
             return False
@@ -156,14 +155,23 @@ class CycleCounters:
                 self._read(thread, program, registers, is_rdtscp=instruction == _RDTSCP)
                 _restore_signal(thread, program, is_alone=len(threads) == 1)
                 return True
-        program.has_faulted = True
-        if code > 0 and len(threads) > 1 and _was_reset(thread, program):
-            # Another thread's read may have reset the action. This fault recurs until it is back.
-            program.retries += 1
-            return program.retries < _RETRIES_MAX
+        if program.handler in (signal.SIG_DFL, signal.SIG_IGN):
+            return False
+        if len(threads) > 1:
+            _stop_running(each for each in threads if each is not thread)
+            if _was_reset(thread, program):
+                # Another thread's read may have done that. A fault recurs until the action is back.
+                program.retries += 1
+                return code > 0 and program.retries < _RETRIES_MAX
         if _ACTION.unpack(program.action)[1] & _SA_RESETHAND:
             program.action = _DEFAULT_ACTION
-        return False
+        if len(threads) == 1 or code <= 0:
+            return False
+        # No other thread may read the counter until this one has entered its handler.
+        ptrace.request(ptrace.SINGLESTEP, thread.number, signal.SIGSEGV)
+        if not os.WIFSTOPPED(status := ptrace.wait_for(thread.number)):
+            raise ptrace.ThreadEnded(thread.number, status)
+        return os.WSTOPSIG(status) != signal.SIGSEGV  # The kernel sends another if it has no stack.
 
     def prepare_jump(self, process: Process, threads: Collection[Thread]) -> str:
         """Make the sleeping threads of a process trap again. Return what holds the clock, or ""."""
@@ -239,6 +247,16 @@ def _filters(thread: Thread) -> bytes:
     return status.partition(b"Seccomp_filters:")[2].partition(b"\n")[0]
 
 
+def _stop_running(threads: Iterable[Thread]) -> None:
+    """Interrupt those of the threads that run, and give them a moment to stop."""
+    running = [thread for thread in threads if thread.is_running()]
+    for thread in running:
+        ptrace.resume(ptrace.INTERRUPT, thread.number, 0)
+    end_ns = time.monotonic_ns() + SECOND
+    while any(thread.is_running() for thread in running) and time.monotonic_ns() < end_ns:
+        time.sleep(0.00002)
+
+
 def _was_reset(thread: Thread, program: _Program) -> bool:
     if program.handler == signal.SIG_DFL:
         return False
@@ -260,8 +278,7 @@ def _restore_signal(thread: Thread, program: _Program, *, is_alone: bool) -> Non
         ptrace.inject(thread.number, clocks.syscall_at, Syscall.RT_SIGACTION, *arguments)
         program.retries = 0
     if program.handler not in (signal.SIG_DFL, signal.SIG_IGN):
-        # Each further reset would race with the faults that the program's other threads handle.
-        was_blocked = was_reset and (is_alone or (was_blocked and not program.has_faulted))
+        was_blocked = was_reset and (is_alone or was_blocked)
     if was_blocked:
         ptrace.set_signal_mask(thread.number, mask | _SEGV)
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from operator import itemgetter
 from typing import Final
 
-CONT, GETREGS, _SETREGS, SYSCALL = 7, 12, 13, 24
+CONT, SINGLESTEP, GETREGS, _SETREGS, SYSCALL = 7, 9, 12, 13, 24
 SETOPTIONS, _GETEVENTMSG, SEIZE, INTERRUPT, LISTEN = 0x4200, 0x4201, 0x4206, 0x4207, 0x4208
 _GETSIGINFO, _SETSIGINFO, _GETSIGMASK, _SETSIGMASK = 0x4202, 0x4203, 0x420A, 0x420B
 FOLLOW: Final = 0b10011111
@@ -19,6 +19,7 @@ SYSCALL_STOP: Final = signal.SIGTRAP | 0x80
 ALL_CHILDREN: Final = 0x40000000
 RBX, RAX, RCX, RDX, ORIG_RAX, RIP, CS, RSP = 5, 10, 11, 12, 15, 16, 17, 19
 SYSCALL_SIZE: Final = 2
+_LOOK_S: Final = 0.05
 BELOW_RED_ZONE: Final = 1024
 """How far below its stack pointer the tracer may write in a process that has just been born."""
 _ARGUMENTS: Final = (14, 13, 12, 7, 9, 8)
@@ -131,6 +132,23 @@ def inject(thread: int, syscall_at: int, number: int, *arguments: int) -> int:
     return result
 
 
+def wait_for(thread: int) -> int:
+    """Return the next wait status of a thread. SIGCHLD must be blocked.
+
+    The end of a first thread is reported only after the other threads have been awaited. So for
+    such a thread, which has been killed, this raises ProcessLookupError.
+    """
+    try:
+        while not (found := os.waitpid(thread, ALL_CHILDREN | os.WNOHANG))[0]:
+            if not signal.sigtimedwait([signal.SIGCHLD], _LOOK_S):
+                with open(f"/proc/{thread}/status", "rb") as status:
+                    if b"\nState:\tZ" in status.read():
+                        raise ProcessLookupError("the thread has been killed")
+    finally:
+        signal.raise_signal(signal.SIGCHLD)  # Those that were taken may have been for others.
+    return found[1]
+
+
 def run_to_boundary(thread: int, on_fault: Callable[[], None] | None = None) -> Registers:
     """Let a stopped thread run to the entry or the exit of a system call. Raises ThreadEnded.
 
@@ -139,7 +157,7 @@ def run_to_boundary(thread: int, on_fault: Callable[[], None] | None = None) -> 
     was_stopped = False
     while True:
         request(SYSCALL, thread)
-        status = os.waitpid(thread, ALL_CHILDREN)[1]
+        status = wait_for(thread)
         if not os.WIFSTOPPED(status):
             raise ThreadEnded(thread, status)
         if os.WSTOPSIG(status) == SYSCALL_STOP:

@@ -124,7 +124,7 @@ class Tree:
         """Have a sleeping thread make a system call and sleep on. None if it stops for more."""
         number, process = thread.number, thread.process
         ptrace.request(ptrace.INTERRUPT, number)
-        status = os.waitpid(number, ptrace.ALL_CHILDREN)[1]
+        status = ptrace.wait_for(number)
         if status >> 8 != ptrace.STOP_EVENT << 8 | signal.SIGTRAP:
             self._handle(number, status)
             return None
@@ -136,7 +136,7 @@ class Tree:
             # The kernel restarts the interrupted wait only on its way out of another such stop.
             ptrace.request(ptrace.INTERRUPT, number)
             ptrace.request(ptrace.CONT, number)
-            self._handle(*os.waitpid(number, ptrace.ALL_CHILDREN))
+            self._handle(number, ptrace.wait_for(number))
         except ptrace.ThreadEnded:
             self._remove(number)
             return None

@@ -105,7 +105,7 @@ static void block(int number) {
     if (number) sigemptyset(&set), sigaddset(&set, number); else sigfillset(&set);
     sigprocmask(SIG_BLOCK, &set, NULL);
 }
-static void *read_blocked(void *unused) { block(0); for (int i = 0; i < 500; i++) __rdtsc(); return NULL; }
+static void *read_blocked(void *unused) { for (int i = 0; i < 500; i++) block(0), __rdtsc(); return NULL; }
 
 static long outcome;
 #define CASES \
