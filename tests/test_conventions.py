@@ -62,8 +62,10 @@ ALLOWED = {
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
-    "kube_actors/host/time_skipping/counter_code.py": {"time.sleep"},
+    "kube_actors/host/time_skipping/counter_rate.py": {"time.sleep"},
+    "kube_actors/host/time_skipping/cycle_counter.py": {"time.sleep"},
     "kube_actors/host/time_skipping/file_times.py": {"time.sleep", "time.time_ns"},
+    "kube_actors/host/time_skipping/kernel_times.py": {"time.time_ns"},
     "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
     "kube_actors/host/time_skipping/vdso.py": {"time.time_ns"},

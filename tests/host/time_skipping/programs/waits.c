@@ -112,10 +112,11 @@ static timer_t posix_timer(clockid_t clock, int flags, struct timespec value, st
 static void post(union sigval value) { sem_post(value.sival_ptr); }
 static void *lock(void *mutex) { return pthread_mutex_lock(mutex), (void *)(long)pause(); }
 static sem_t bell;
+static _Atomic int rung; /* A thread can take a second post, so the others may need more than one each. */
 /* Waits twice by the same system call with the same arguments: long, and then for a unit. */
 static void *rewait(void *unused) {
     struct timespec until;
-    for (int units = 99; units > 0; units -= 98) until = in(CLOCK_REALTIME, units), sem_timedwait(&bell, &until);
+    for (int units = 99; units > 0; units -= 98) until = in(CLOCK_REALTIME, units), sem_timedwait(&bell, &until), rung += units > 1;
     return NULL;
 }
 static long status_of_child(void) {
@@ -179,7 +180,7 @@ static void note_overruns(int number, siginfo_t *info, void *context) { caught +
          while (!pthread_mutex_trylock(&m)) pthread_mutex_unlock(&m), usleep(1000); \
          return pthread_mutex_timedlock(&m, AT(CLOCK_REALTIME))) \
     CASE(one_thread_of_many, pthread_t t[9]; sem_init(&bell, 0, 0); for (int i = 0; i < 9; i++) pthread_create(t + i, NULL, rewait, NULL); \
-         sleep(unit); began = now(); for (int i = 0; i < 9; i++) sem_post(&bell), poll(NULL, 0, unit); \
+         sleep(unit); began = now(); while (rung < 9) sem_post(&bell), poll(NULL, 0, unit); \
          for (int i = 0; i < 9; i++) pthread_join(t[i], NULL); return 0) \
     CASE(sigtimedwait, return sigtimedwait(&user, NULL, SPAN)) \
     CASE(semtimedop, int s = semget(IPC_PRIVATE, 1, 0600); semtimedop(s, &(struct sembuf){0, -1}, 1, SPAN); \
