@@ -62,8 +62,10 @@ ALLOWED = {
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
-    "kube_actors/host/time_skipping/counter_code.py": {"time.sleep"},
+    "kube_actors/host/time_skipping/counter_rate.py": {"time.sleep"},
+    "kube_actors/host/time_skipping/cycle_counter.py": {"time.sleep"},
     "kube_actors/host/time_skipping/file_times.py": {"time.sleep", "time.time_ns"},
+    "kube_actors/host/time_skipping/kernel_times.py": {"time.time_ns"},
     "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
     "kube_actors/host/time_skipping/vdso.py": {"time.time_ns"},
@@ -91,7 +93,7 @@ ALLOWED = {
     "kube_actors/cluster/processes/node.py": {"os.urandom"},
     "kube_actors/replicated/group.py": {"os.urandom"},
     # Waits for another program's lock.
-    "kube_actors/cluster/kubeconfig_file.py": {"time.sleep"},
+    "kube_actors/cluster/kubeconfig/file.py": {"time.sleep"},
     # Keeps pace with other programs.
     "kube_actors/lab/maelstrom/runner.py": {"time.monotonic", "time.sleep"},
     # Certificates, salts and keys use the host's time and randomness.
@@ -190,8 +192,9 @@ RAW_WRITERS = {
     "chaos/run/helm.py": {"write_private"},
     "chaos/run/storage.py": {"remove_tree"},
     "cluster/assembly.py": {"remove_tree"},
+    "cluster/kind_replacement/environment.py": {"write_private"},
     "kubeconfig/credentials.py": {"write_private"},
-    "operators/deployment/dependencies.py": {"copytree", "write_bytes"},
+    "operators/deployment/dependencies.py": {"copyfile", "copytree", "unlink", "write_bytes"},
     "operators/run/operator_run.py": {"rmtree"},
     "operators/run_cache/entries.py": {"remove_tree", "write_private"},
     "testing/default_cluster.py": {"write_bytes"},
@@ -206,7 +209,7 @@ RAW_WRITERS = {
     "replicated/outcomes.py": {"write_private"},
     # Sockets, locks and files that the same call has created.
     "cluster/etcd/address.py": {"unlink"},
-    "cluster/kubeconfig_file.py": {"touch", "unlink"},
+    "cluster/kubeconfig/file.py": {"touch", "unlink"},
     "cluster/processes/pki_directory.py": {"unlink"},
     "etcd/private_socket.py": {"unlink"},
     "operators/scenario_recorder/scenario.py": {"touch", "unlink"},

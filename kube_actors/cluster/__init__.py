@@ -45,7 +45,7 @@ from kube_actors.cluster.entry_point import run
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED, NotRunning, fork_with_loop
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number
-from kube_actors.cluster.kubeconfig_file import (
+from kube_actors.cluster.kubeconfig import (
     check_kubeconfig,
     has_one_cluster,
     in_kubeconfig,

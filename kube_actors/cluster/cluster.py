@@ -50,7 +50,7 @@ from kube_actors.cluster.dashboard import DashboardApp
 from kube_actors.cluster.faults import Faults, run_verb
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ClusterKeys
-from kube_actors.cluster.kubeconfig_file import in_kubeconfig, write_kubeconfig
+from kube_actors.cluster.kubeconfig import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.lifecycle import Lifecycle, OfRun
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.cluster.master import Engine

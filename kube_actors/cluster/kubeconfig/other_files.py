@@ -5,7 +5,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.cluster.kubeconfig_merge import NamesElsewhere
+from kube_actors.cluster.kubeconfig.merge import NamesElsewhere
 from kube_actors.serialization import OutputError
 
 

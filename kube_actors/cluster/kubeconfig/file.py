@@ -15,8 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kube_actors.cluster.kubeconfig_list import names_elsewhere, reject_list
-from kube_actors.cluster.kubeconfig_merge import (
+from kube_actors.cluster.kubeconfig.merge import (
     STOPPED,
     Config,
     displaced,
@@ -31,6 +30,7 @@ from kube_actors.cluster.kubeconfig_merge import (
     without,
     without_renamed_admin,
 )
+from kube_actors.cluster.kubeconfig.other_files import names_elsewhere, reject_list
 from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import (
     ANY_FILE,
