@@ -331,11 +331,12 @@ async def test_a_holder_that_is_refused_leaves_no_pipe_of_its_container(
 
 @pytest.mark.usefixtures("isolated")
 @pytest.mark.parametrize("read_only", [False, True])
-async def test_a_volume_over_the_interpreters_files_shows_only_its_own(
+async def test_the_interpreters_files_show_in_a_volume_above_them_only_if_it_is_writable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, read_only: bool
 ) -> None:
     packages = volume(tmp_path, "packages")
     monkeypatch.setattr(host_paths, "python_paths", lambda: (str(packages),))
     mount = Mount(str(tmp_path), volume(tmp_path, key="value"), read_only)
     async with open_bench(tmp_path / "node", "auto") as bench:
-        assert await said(bench, f"ls -A {tmp_path}", mounts=(mount,)) == ["key"]
+        listed = await said(bench, f"ls -A {tmp_path}", mounts=(mount,))
+    assert listed == (["key"] if read_only else sorted(["key", packages.name]))

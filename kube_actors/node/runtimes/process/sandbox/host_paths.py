@@ -1,7 +1,8 @@
 """Decides which host paths a container gets through mounts of their own, such as Python's.
 
-A volume shows only its own files, even if it covers such a path. The exception is a container that
-runs on what the volume would hide: there the path is mounted inside the volume.
+A read-only volume shows only its own files, even if it covers such a path, unless the container
+names what the volume would hide. In a writable volume the path is always mounted, since any script
+may call Python.
 """
 
 import os
@@ -43,6 +44,7 @@ def host_paths(
         needed |= set(map(Path, site_directories()))
         # A project's sources give way to a volume, unless containers get them as mounts anyway.
         needed |= {Path(path) for path in python_paths() if path in shown or os.path.isfile(path)}
+    needed |= {Path(path) for path in shown if _is_in_writable_volume(Path(path), volumes)}
     inside: list[Path] = []
     for path in sorted(needed):
         if set(inside).isdisjoint(path.parents) and _has_room_in_volume(path, volumes):
@@ -77,6 +79,11 @@ def _runs_python(config: ContainerConfig, image: Image) -> bool:
     words = set(re.findall(r"[\w.-]+", " ".join(command)))
     scripts = Path(sys.prefix, "bin")
     return sys.prefix != sys.base_prefix and not words.isdisjoint(os.listdir(scripts))
+
+
+def _is_in_writable_volume(path: Path, volumes: dict[Path, Mount]) -> bool:
+    nearest = next((volumes[above] for above in path.parents if above in volumes), None)
+    return nearest is not None and not nearest.read_only
 
 
 def _has_room_in_volume(path: Path, volumes: dict[Path, Mount]) -> bool:
