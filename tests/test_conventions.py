@@ -195,6 +195,7 @@ RAW_WRITERS = {
     "cluster/kind_replacement/environment.py": {"write_private"},
     "kubeconfig/credentials.py": {"write_private"},
     "operators/deployment/dependencies.py": {"copyfile", "copytree", "unlink", "write_bytes"},
+    "operators/deployment/values_files.py": {"remove_tree", "write_private"},
     "operators/run/operator_run.py": {"rmtree"},
     "operators/run_cache/entries.py": {"remove_tree", "write_private"},
     "testing/default_cluster.py": {"write_bytes"},

@@ -206,7 +206,22 @@ def choose_pods(plan: "Plan", options: dict[str, Any], need: str = "") -> "Plan"
     if protocol := protocol_of(options):
         cluster["protocol"] = protocol
     plan = evolve(plan, cluster=cluster | {"images": images})
+    if choice.time != "virtual" and choice.adapts_manifests and not runtime:
+        _warn_of_scripted_hooks(plan, {each.image for each in usages if each.kind == "unknown"})
     return pod_programs.apply_choice(plan, usages, choice, runtimes)
+
+
+def _warn_of_scripted_hooks(plan: "Plan", scripted_images: set[str]) -> None:
+    """Name the hooks that succeed without doing their work, on which the chart may depend."""
+    from kube_actors.cli import pod_programs
+
+    for hook in (hook for chart in plan.charts for hook in chart.hooks):
+        if scripted_images & {each.image for each in pod_programs.survey([hook], {})}:
+            name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
+            echo(
+                f"warning: the hook {name} is scripted, so whatever it would create is missing; "
+                "--runtime oci runs its image"
+            )
 
 
 def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":

@@ -37,6 +37,7 @@ from kube_actors.cluster import (
     PreferPrivate,
     RuntimeName,
 )
+from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
 from kube_actors.host import keep_on_fork
 from kube_actors.serialization import Duration, checked
 from kube_actors.testing.baseline import Baseline
@@ -237,9 +238,16 @@ class BlockingCluster(BlockingVerbs):
 
     @checked
     def export_kubeconfig(self, path: str | Path = "kubeconfig") -> Path:
-        """Write the kubeconfig and set ``$KUBECONFIG``, for ``!kubectl`` in a notebook."""
+        """Write the kubeconfig and set ``$KUBECONFIG``, for ``!kubectl`` in a notebook.
+
+        The variables with which Helm or Terraform would choose another cluster are changed too.
+        """
         written = self.write_kubeconfig(path).absolute()
-        os.environ["KUBECONFIG"] = str(written)
+        for name, value in client_environment(written).items():
+            if value is None and not name.startswith("KUBERNETES_SERVICE_"):
+                os.environ.pop(name, None)
+            elif value is not None and name != OWN_KUBECONFIG:
+                os.environ[name] = value
         return written
 
     def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:

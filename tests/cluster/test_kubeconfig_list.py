@@ -7,6 +7,7 @@ from functools import partial
 
 import pytest
 
+from kube_actors import BlockingCluster
 from kube_actors.cluster import in_kubeconfig, write_kubeconfig
 from kube_actors.cluster.kind_replacement import command_environment
 from kube_actors.kubeconfig import BadKubeconfig, load_config
@@ -93,6 +94,24 @@ def test_run_restores_a_current_context_that_another_file_defines(work, token):
     with in_kubeconfig(shared, ours("a"), switch_back=True):
         assert token((shared, work)) == "a"
     assert read(shared) == before
+
+
+def test_run_gives_the_choice_of_context_back_to_the_next_file(work, token, monkeypatch):
+    new = work.with_name("new")
+    monkeypatch.setenv("KUBECONFIG", listing(new, work))
+    with in_kubeconfig(new, ours("a"), switch_back=True):
+        assert token((new, work)) == "a"
+    assert token((new, work)) == "theirs"
+
+
+def test_an_exported_kubeconfig_also_leads_helm_and_terraform_to_the_cluster(work, monkeypatch):
+    for name in ("KUBECONFIG", "KUBE_CONFIG_PATH", "HELM_KUBEAPISERVER", "STAGING_KUBECONFIG"):
+        monkeypatch.setenv(name, str(work))
+    with BlockingCluster(masters=1, nodes=0, runtime="simulated") as cluster:
+        path = str(cluster.export_kubeconfig())
+    assert os.environ["KUBECONFIG"] == os.environ["KUBE_CONFIG_PATH"] == path
+    assert "HELM_KUBEAPISERVER" not in os.environ
+    assert os.environ["STAGING_KUBECONFIG"] == str(work)
 
 
 @pytest.mark.parametrize("where", ["$KUBECONFIG", "~/.kube/config"])

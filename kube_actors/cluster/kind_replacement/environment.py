@@ -15,12 +15,17 @@ OWN_KUBECONFIG: Final = "KUBE_ACTORS_KUBECONFIG"
 
 _OVERRIDES: Final = (
     *("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "KUBERNETES_MASTER"),
-    *("HELM_KUBEAPISERVER", "HELM_KUBECONTEXT"),
+    *("HELM_KUBEAPISERVER", "HELM_KUBECONTEXT", "HELM_KUBETLS_SERVER_NAME", "HELM_KUBECAFILE"),
+    *("KUBE_HOST", "KUBE_CTX", "KAPP_KUBECONFIG_YAML", "WERF_KUBE_CONFIG_BASE64"),
     *("K8S_AUTH_KUBECONFIG", "K8S_AUTH_HOST", "K8S_AUTH_CONTEXT"),
 )
-"""Variables with which client-go, Helm and Ansible choose a cluster in spite of ``$KUBECONFIG``."""
-_OF_TERRAFORM: Final = ("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS")
-"""Terraform's providers read these variables instead of ``$KUBECONFIG``."""
+"""Variables with which Helm and other clients choose a cluster in spite of ``$KUBECONFIG``."""
+_OF_TOOLS: Final = (
+    *("KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS"),
+    *("KAPP_KUBECONFIG", "SKAFFOLD_KUBECONFIG", "WERF_KUBECONFIG", "WERF_KUBE_CONFIG"),
+)
+"""Terraform and other tools prefer these to ``$KUBECONFIG``. A script's own variables, such as
+``STAGING_KUBECONFIG``, stay, since a test may mean to use a second cluster."""
 KUBECONFIG_VARIABLE: Final = re.compile(r".*KUBE_?CONFIG(_?(PATHS?|FILE))?")
 """The variables that name kubeconfigs, such as Terraform's ``KUBE_CONFIG_PATH``."""
 _OF_DISTRIBUTIONS: Final = (
@@ -70,7 +75,7 @@ def _has_clusters(path: str) -> bool:
 def client_environment(kubeconfig: Path) -> dict[str, str | None]:
     """Return the variables that lead clients to this kubeconfig; None means that one is unset."""
     path = str(kubeconfig.absolute())
-    redirected = [name for name in _OF_TERRAFORM if os.environ.get(name)]
+    redirected = [name for name in _OF_TOOLS if os.environ.get(name)]
     ours = dict.fromkeys(("KUBECONFIG", OWN_KUBECONFIG, *redirected), path)
     return {**dict.fromkeys(_OVERRIDES), **ours}
 

@@ -30,7 +30,11 @@ from kube_actors.cluster.kubeconfig.merge import (
     without,
     without_renamed_admin,
 )
-from kube_actors.cluster.kubeconfig.other_files import names_elsewhere, reject_list
+from kube_actors.cluster.kubeconfig.other_files import (
+    is_listed_with_others,
+    names_elsewhere,
+    reject_list,
+)
 from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import (
     ANY_FILE,
@@ -144,6 +148,9 @@ def _remove(path: Path, added: Config, before: Config, switch_back: bool) -> Non
             # The context of a displaced cluster leads to no running one.
             is_kept = switch_back or (earlier and current == added.get("current-context"))
             new = without(old, added, current if is_kept else STOPPED, earlier)
+            # A file's only cluster stays in it, but must not hide another file's current context.
+            if switch_back and is_listed_with_others(path):
+                new = switched(new, added, current)
         if new != old:
             _write(path, new)
 

@@ -24,6 +24,12 @@ def reject_list(path: Path) -> None:
         raise OutputError(errno.EINVAL, problem, str(path))
 
 
+def is_listed_with_others(path: Path) -> bool:
+    """Check whether ``$KUBECONFIG`` names this file and at least one other."""
+    listed = _real_paths(os.environ.get("KUBECONFIG", "").split(os.pathsep))
+    return os.path.realpath(path) in listed and len(listed) > 1
+
+
 def names_elsewhere(path: Path) -> NamesElsewhere:
     """Return the names that entries of ``path`` must avoid, as far as other files can be read.
 

@@ -1,6 +1,7 @@
 """Lets Helm build a chart's local dependencies in a copy, so the user's checkout is unchanged."""
 
 import json
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -44,9 +45,13 @@ def _missing(chart: Path) -> list[dict[str, Any]]:
         for dependency in (listed if isinstance(listed, list) else ())
         if (name := _name(dependency))
         and name not in present
-        and not any(chart.glob(f"charts/{name}-[v0-9]*.tgz"))
-        and not (chart / "charts" / f"{name}.tgz").exists()
+        and not any(_is_archive_of(name, path) for path in chart.glob("charts/*.tgz"))
     ]
+
+
+def _is_archive_of(name: str, archive: Path) -> bool:
+    """Check for ``NAME.tgz`` or ``NAME-VERSION.tgz``, but not for ``NAME-viewer-1.0.0.tgz``."""
+    return bool(re.fullmatch(rf"{re.escape(name)}(-v?\d+(\.\d+)*([-+].*)?)?", archive.stem))
 
 
 def _name(metadata: Any) -> str:

@@ -15,6 +15,7 @@ from kube_actors.client import objects_of
 from kube_actors.operators.deployment.dependencies import with_dependencies
 from kube_actors.operators.deployment.hooks import is_hook_workload, is_install_hook, is_installed
 from kube_actors.operators.deployment.renderers import rendered_objects, renderer_output
+from kube_actors.operators.deployment.values_files import values_option
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
@@ -99,7 +100,7 @@ def render_each(
                 yield part
     elif chart := find_chart(source):
         options = [f"--namespace={namespace or 'default'}"]
-        options += (f"--values={values_file}" for values_file in values)
+        options += (values_option(Path(file)) for file in values)
         options += (f"--set={setting}" for setting in settings)
         release = _release_name(chart)
         with with_dependencies(chart) as complete:

@@ -1,8 +1,10 @@
 """A chart renders to what the real Helm builds and installs."""
 
 import json
+import os
 import subprocess
 from itertools import product
+from pathlib import Path
 
 import pytest
 import yaml
@@ -10,6 +12,7 @@ import yaml
 from kube_actors import BlockingCluster
 from kube_actors.campaign import helm_environment
 from kube_actors.operators.deployment import render
+from kube_actors.serialization import STDIN
 
 pytestmark = [pytest.mark.system("helm"), pytest.mark.usefixtures("helm")]
 
@@ -67,6 +70,28 @@ def test_a_local_dependency_needs_no_version_and_survives_ignored_archives(tmp_p
     write_chart(tmp_path / "db")
     app = write_chart(tmp_path / "app", [local("db", version="")], {".helmignore": "*.tgz\r\n"})
     assert "db-1.0.0" in by_name(render(app))
+
+
+def test_the_archive_of_a_chart_with_a_longer_name_is_not_the_dependency(tmp_path):
+    write_chart(tmp_path / "db")
+    app = write_chart(tmp_path / "app", [local("db")])
+    run_helm("package", write_chart(tmp_path / "db-viewer"), "--destination", app / "charts")
+    assert sorted(by_name(render(app))) == ["app-1.0.0", "db-1.0.0", "db-viewer-1.0.0"]
+
+
+@pytest.mark.parametrize("source", ["pipe", "stdin", 'a,"b".yaml'])
+def test_values_reach_every_call_of_helm_wherever_they_come_from(source, tmp_path, monkeypatch):
+    template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.name }} }, data: {}}"
+    app = write_chart(tmp_path / "app", files={"templates/named.yaml": template})
+    read_end, write_end = os.pipe()
+    os.write(write_end, b"name: given")
+    os.close(write_end)
+    with open(read_end) as pipe:
+        monkeypatch.setattr("sys.stdin", pipe)
+        (tmp_path / source).write_text("name: given")
+        path = {"pipe": Path(f"/dev/fd/{read_end}"), "stdin": STDIN}.get(source, tmp_path / source)
+        for _ in range(2):
+            assert "given" in by_name(render(app, values=[path]))
 
 
 def test_helm_rejects_a_local_dependency_of_another_version(tmp_path):

@@ -1,0 +1,35 @@
+"""Hands values files to Helm, which runs several times and cannot read our pipes."""
+
+import atexit
+import os
+from functools import cache
+from pathlib import Path
+from tempfile import mkdtemp
+
+from kube_actors.serialization import STDIN, is_stream, read_text, remove_tree, write_private
+
+
+def values_option(path: Path) -> str:
+    """Return Helm's option for a values file, a pipe or ``STDIN``. Raises ValueError, OSError."""
+    if path == STDIN:
+        path = _lasting_copy(path, None)
+    elif is_stream(path):
+        status = path.stat()
+        path = _lasting_copy(path, (status.st_dev, status.st_ino))
+    # Helm reads the option as a line of CSV, which may name several files.
+    if path.exists() and {",", '"'} & set(str(path)):
+        return '--values="{}"'.format(str(path).replace('"', '""'))
+    return f"--values={path}"
+
+
+@cache
+def _lasting_copy(path: Path, identity: tuple[int, int] | None) -> Path:
+    """Read a stream once, into a private file that lasts as long as this process.
+
+    ``identity`` tells apart the pipes that get the same descriptor one after another.
+    """
+    content = read_text(path).encode()
+    directory, owner = Path(mkdtemp(prefix="kube-actors-values-")), os.getpid()
+    atexit.register(lambda: os.getpid() == owner and remove_tree(directory))
+    write_private(directory / "values.yaml", content)
+    return directory / "values.yaml"
