@@ -21,7 +21,7 @@ _RESERVED: Final = re.compile(
     r"""
       (?<![\d.]) 240 (?:\.\d{1,3}){3} (?!\d|\.\d) (?:/\d\d?)?  # 240.0.0.0/8
     | (?<![\w.]) 240 (?:\.\d{1,3}){0,2} \.[*%]                 # 240.*, and MySQL's 240.%
-    | (?<![^"']) 240 (?:\.\d{1,3}){0,2} \.(?![^"'{$])          # startswith("240.")
+    | (?<![^"'\0]) 240 (?:\.\d{1,3}){0,2} \.(?![^"'{$\0])      # startswith("240.")
     | (?<![\d.]) 240 (?:\\+\.|\[\.\])                          # a regular expression
     | (?<![\w-]) 240 (?:-\d{1,3}){3} (?=\.[a-z])               # the DNS name of a pod
     | fd00:6b61::f0[0-9a-f]{2}:[0-9a-f]*                       # the IPv6 counterpart
@@ -52,11 +52,21 @@ def prefer_private(
         return network
     avoided: set[IPv4Network] = set()
     reserved_mention = ""
-    for text in chain(*map(_object_texts, objects), _input_texts(inputs)):
+    for text in chain(map("\0".join, map(_object_texts, objects)), _input_texts(inputs)):
         avoided |= hosts_and_subnets_in(text)
-        if not reserved_mention and (match := _RESERVED.search(text)):
-            reserved_mention = match[0]
+        reserved_mention = reserved_mention or _reserved_mention(text)
     return PreferPrivate(network, frozenset(avoided), reserved_mention)
+
+
+def _reserved_mention(text: str) -> str:
+    """Return how a file or an object names the reserved block, or "".
+
+    A list of all special-purpose ranges has the whole of class E beside the private ranges. It was
+    not written for our pods, and treats both kinds of address alike.
+    """
+    mentions = (match[0] for match in _RESERVED.finditer(text))
+    ignored = "240.0.0.0/4" if "10.0.0.0/8" in text else ""
+    return next((mention for mention in mentions if mention != ignored), "")
 
 
 def _object_texts(obj: Object) -> Iterator[str]:

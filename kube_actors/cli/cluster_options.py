@@ -26,6 +26,7 @@ from kube_actors.cluster import (
     NODES_MAX,
     Cluster,
     NodeSpec,
+    NoFreeBlock,
     NotReady,
     Timings,
     expand_groups,
@@ -159,7 +160,7 @@ def _say(line: str) -> None:
 def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> None:
     """Run ``main`` in a new event loop. A cluster's failure becomes a one-line command error."""
     hint = "choose another --listen or --data-dir"
-    with server_errors(NotReady, StatusError, hint=hint), short_collections():
+    with server_errors(NoFreeBlock, NotReady, StatusError, hint=hint), short_collections():
         anyio.run(main, backend=backend)
 
 

@@ -117,7 +117,8 @@ class _Run:
             if named:
                 stack.enter_context(in_kubeconfig(named, cluster.kubeconfig, switch_back=True))
             lines = await options.serve_extras(cluster, (named or kubeconfig).parent, stack)
-            for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
+            notes = [*cluster.disk_errors, *filter(None, [cluster.wiring.address_note])]
+            for line in (describe_cluster(cluster), *notes, *lines):
                 echo(f"kube-actors: {line}", err=True)
             await prepare_for_tests(cluster)
             await options.apply_manifests(cluster, partial(echo, err=True))

@@ -29,6 +29,8 @@ def config_map(text):
     [
         ("host all all 240.0.0.0/8 trust", True),
         ("allow 240.0.0.0/4;", True),
+        ("deny 10.0.0.0/8; deny 240.0.0.0/4;", False),
+        ("deny 10.0.0.0/8; deny 240.0.0.0/4; allow 240.0.0.0/8;", True),
         ("240.114.0.50", True),
         ("http://240.114.32.2:8080/", True),
         ("CREATE USER a@'240.%'", True),
@@ -48,6 +50,12 @@ def config_map(text):
 )
 def test_the_reserved_block_is_recognized_in_its_usual_spellings(text, is_named):
     assert bool(prefer_private("namespaces", [config_map(text)]).reserved_mention) == is_named
+
+
+def test_a_policy_that_excludes_all_special_ranges_does_not_name_our_block():
+    block = {"cidr": "0.0.0.0/0", "except": ["10.0.0.0/8", "240.0.0.0/4"]}
+    policy = {"kind": "NetworkPolicy", "spec": {"egress": [{"to": [{"ipBlock": block}]}]}}
+    assert prefer_private("namespaces", [policy]).reserved_mention == ""
 
 
 def test_hosts_and_subnets_are_avoided_but_whole_private_ranges_are_not():

@@ -7,6 +7,9 @@ from kube_actors.campaign.report.templates import round_up, ticks
 from kube_actors.chaos.record.traffic import Traffic
 from kube_actors.chaos.report.phrases import event_lines
 from kube_actors.chaos.report.result import Hazard, Result
+from kube_actors.chaos.search.seeds import conclude
+from kube_actors.node.images import ImagePolicy
+from tests.chaos.judge import records
 from tests.chaos.test_verdict import app, plan_of
 
 
@@ -45,3 +48,13 @@ def test_axes_have_round_numbers():
     assert ticks(437) == [0, 100, 200, 300, 400]
     assert ticks(1) == [0, 0.2, 0.4, 0.6, 0.8, 1]
     assert [round_up(value) for value in (1, 3, 10, 2017)] == [1, 5, 10, 5000]
+
+
+def test_an_image_that_may_be_outdated_is_in_the_verdict_and_in_every_report(tmp_path):
+    policy = ImagePolicy(True, doubts=(("shop:dev", "docker does not answer"),))
+    result = conclude(evolve(records.PLAN, cluster={"local_images": policy}), records.record())
+    text, is_green = chaos.headline([result], [])
+    assert ("shop:dev may be outdated" in text, is_green) == (True, False)
+    chaos.write_report([result], {}, tmp_path)
+    for name in ("report.html", "junit.xml"):
+        assert "may be outdated: docker does not answer" in (tmp_path / name).read_text("utf-8")

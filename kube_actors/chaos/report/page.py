@@ -25,6 +25,7 @@ from kube_actors.chaos.report.summary import (
     exemptions_of,
     folded,
     headline,
+    image_warnings,
     outage_text,
     outages,
     remarks,
@@ -96,7 +97,7 @@ def write_report(
     for index, result in enumerate(sorted(results, key=_gravity)):
         found = finding_of(result, commands.get(result.name, "")) if result.violation else None
         notes = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
-        details = [*(found.lines() if found else ()), *notes]
+        details = [*(found.lines() if found else ()), *notes, *image_warnings(result)]
         cases.append(junit.Case(result.name, found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
             title = f"{result.name}: {'failed' if found else 'passed'}"

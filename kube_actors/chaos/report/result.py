@@ -80,6 +80,7 @@ class Result:
         log_gaps: The lines that are not in ``pod_logs``.
         reads: What the reads during the faults showed, if one succeeded.
         sent: The run's own writes.
+        outdated_images: For each image of which Docker or Podman may have a newer build, why.
         has_skipped: True if the clock could jump over idle time.
     """
 
@@ -125,6 +126,7 @@ class Result:
     reads: ReadAudit | None = None
     sent: tuple[Write, ...] = ()
     has_skipped: bool = False
+    outdated_images: dict[str, str] = Factory(dict)
 
     @property
     def violations(self) -> list[Violation]:

@@ -46,6 +46,12 @@ def run_notes(result: Result) -> list[str]:
     ]
 
 
+def image_warnings(result: Result) -> list[str]:
+    """Return a line for each image that may not be the user's latest build."""
+    doubts = result.outdated_images.items()
+    return [f"the image {name} may be outdated: {reason}" for name, reason in doubts]
+
+
 def _members(group: Group) -> str:
     primary, *others = (name.rpartition("/")[2] for name in group.members)
     return ", ".join((f"{primary} (the primary)", *others))
@@ -75,6 +81,8 @@ def headline(
     crashes = (crash for result in results for crash in result.crashes if crash.seen_s >= 0)
     if crashed := len({(crash.workload, crash.container) for crash in crashes}):
         parts.append(f"{crashed} container{'s' * (crashed != 1)} crashed")
+    if outdated := sorted({name for result in results for name in result.outdated_images}):
+        parts.append(f"the tested image of {', '.join(outdated)} may be outdated")
     if not is_complete:
         parts.append(f"stopped early, after {len(results)} run{'s' * (len(results) != 1)}")
     elif not (failed or any(result.injected for result in results)):
@@ -154,6 +162,7 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     """Return what else the runs showed, their warnings, and the verdict's assumptions."""
     warnings = [text for result in results for text in result.warnings]
+    warnings += (text for result in results for text in image_warnings(result))
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)

@@ -142,6 +142,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         exempted=list(verdict.exempted),
         crashes=list(verdict.crashes),
         title=record.title,
+        outdated_images=dict(getattr(plan.cluster.get("local_images"), "doubts", ())),
         series=record.series,
         groups=record.groups,
         addresses=dict(record.addresses),

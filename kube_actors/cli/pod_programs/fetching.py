@@ -9,7 +9,7 @@ import click
 
 from kube_actors.api import Object
 from kube_actors.api import names as spelling
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, is_terminal
 from kube_actors.cli.pod_programs.usage import containers_in, field_at, objects_at, template_of
 from kube_actors.cli.progress import ProgressBar
 from kube_actors.host import has_subordinate_ids
@@ -27,6 +27,7 @@ from kube_actors.node.images import (
 )
 
 _MEGABYTE: Final = 10**6
+_ANNOUNCED_BYTES_MIN: Final = 25 * _MEGABYTE
 _BY_EAGERNESS: Final = ("Never", "IfNotPresent", "Always")
 
 
@@ -50,7 +51,7 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
                 advice = _advice(str(error), policies)
                 raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
             fetched.append((name, image.id))
-            origin += f" ({image.id.removeprefix('sha256:')[:12]})"
+            origin += f" ({_known_id(store, name, image).removeprefix('sha256:')[:12]})"
             if doubt:
                 doubts.append((name, doubt))
                 origin += f"; it may be outdated: {doubt}"
@@ -58,6 +59,14 @@ def fetch_images(objects: Sequence[Object], entries: Mapping[str, object]) -> Im
         if context := click.get_current_context(silent=True):
             context.with_resource(held.pop_all())
     return ImagePolicy(True, tuple(fetched), entries_win=True, doubts=tuple(doubts))
+
+
+def _known_id(store: ImageStore, name: str, image: StoredImage) -> str:
+    """Return the ID that the user sees. Docker's containerd image store has IDs of its own."""
+    stored = store.lookup(name)
+    if stored and stored.image_id == image.id and stored.origin.source == "engine":
+        return stored.origin.engine_id or image.id
+    return image.id
 
 
 def _policies(objects: Sequence[Object], entries: Mapping[str, object]) -> dict[str, set[str]]:
@@ -91,6 +100,9 @@ def _fetch(
     with ProgressBar(0, f"MB of {name}") as bar:
 
         def meter(done: int, total: int) -> None:
+            is_first = not bar.total and total >= _ANNOUNCED_BYTES_MIN
+            if is_first and not is_terminal(err=True):  # A log gets the bar only now and then.
+                echo(f"image {name}: fetching {total // _MEGABYTE} MB", err=True)
             bar.total = total // _MEGABYTE
             bar.update(done // _MEGABYTE)
 
@@ -100,6 +112,8 @@ def _fetch(
         origin = fetch.from_anywhere(policy, logins)
     if (image := store.open(name)) is None:
         raise BadImage("another command removed it from the image store meanwhile")
+    if fetch.copy_failure and fetch.copy_failure not in fetch.doubt:
+        echo(f"image {name}: {fetch.copy_failure}; its registry has the same image", err=True)
     return image, origin, fetch.doubt
 
 

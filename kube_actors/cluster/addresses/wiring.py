@@ -81,7 +81,7 @@ class PodNetwork:
     process runs its own. ``fallback_reason`` says why the network "auto" is on loopback.
     ``hosts`` maps the names under which pods reach the machine to their address. ``balances`` is
     false if the controller for LoadBalancer Services is switched off. ``address_note`` says why a
-    cluster that prefers private addresses has none.
+    cluster does not have the kind of addresses that it prefers.
     """
 
     plan: AddressPlan
@@ -276,10 +276,14 @@ async def _choose_network(
 
 
 def _address_note(config: ClusterConfig, plan: AddressPlan) -> str:
-    if config.prefer_private is None or not plan.pods_from.startswith("240."):
+    kind = "reserved" if plan.pods_from.startswith("240.") else "private"
+    if config.pod_network in ("private", "reserved") and config.pod_network != kind:
+        return f"{config.data_dir} keeps its {kind} addresses; use an empty data directory"
+    if config.prefer_private is None or kind == "private":
         return ""
     mention = config.prefer_private.reserved_mention
-    reason = f"the input names {mention}" if mention else NO_PRIVATE_BLOCK
+    override = "in chaos run, --pod-network private overrides that"
+    reason = f"the input names {mention}; {override}" if mention else NO_PRIVATE_BLOCK
     return f"pods have addresses in 240.0.0.0/8, which are not private, because {reason}"
 
 

@@ -91,7 +91,10 @@ class _Parts:
         for path in (os.path.normpath(reference), f"blobs/sha256/{hexadecimal}", hexadecimal):
             if self.has(path):
                 return self._open(path)
-        raise BadImage(f"the image archive lacks {reference[:200]}; build or pull the image again")
+        raise BadImage(
+            f"the image archive lacks {reference[:200]}; remove the image from its engine under "
+            "all its names, and then build or pull it again"
+        )
 
     def read(self, name: str) -> bytes:
         return read_document(self.fetch, "", name)

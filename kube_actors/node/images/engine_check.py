@@ -86,7 +86,7 @@ def _check_copy(engine: str, names: list[str]) -> EngineCheck:
     except _EnoughCopied:
         return EngineCheck(subject, True, f"copied the beginning of {name}")
     except BadImage as error:
-        remedy = f"build or pull the image again, until `{engine} save` can export it"
+        remedy = f"remove the image and build or pull it again, until `{engine} save` can export it"
         return EngineCheck(subject, False, f"{name}: {error}" if name else str(error), remedy)
     finally:
         remove_tree(directory)

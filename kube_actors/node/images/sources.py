@@ -32,11 +32,20 @@ class Fetch:
         """Why an engine could not be used, or may mean another image."""
         self.copy_failure = ""
         """Why an engine's image could not be copied, or "". It is among the problems too."""
+        self._uncopied_id = ""
 
     @property
     def doubt(self) -> str:
         """Why an engine may have a newer image than the one that was found; "" if none may."""
-        return "; ".join(self.problems)
+        is_harmless = bool(self.copy_failure) and self._has_stored(self._uncopied_id)
+        harmless = [self.copy_failure] if is_harmless else []
+        return "; ".join(problem for problem in self.problems if problem not in harmless)
+
+    def _has_stored(self, engine_id: str) -> bool:
+        """Check whether the stored image, such as the registry's, is the engine's own image."""
+        stored = self._store.lookup(self._name)
+        digests = self._store.manifest_digests(self._name)
+        return stored is not None and engine_id in (stored.image_id, *digests)
 
     def without_registry(self, policy: str = "Never") -> str:
         """Bring the store up to date with Docker and Podman. Raises BadImage.
@@ -73,6 +82,7 @@ class Fetch:
             if self._given_up.is_set() or is_disk_full(str(error)):
                 raise  # A pull would fail too.
             self.copy_failure = f"the copy from {local.engine} failed: {error}"
+            self._uncopied_id = local.id
             self._report(self.copy_failure)
         return not self.copy_failure
 

@@ -159,7 +159,14 @@ def test_an_image_that_docker_cannot_export_is_pulled_with_a_notice(engine, stor
     notice = capsys.readouterr().err
     assert f"image {name}: pulled from {REGISTRY}" in notice
     assert "the copy from docker failed: " in notice
+    assert "outdated" not in notice  # The registry has the very image that Docker has.
     engine.docker("image", "rm", name)
+
+
+def test_the_id_that_is_printed_is_the_id_that_docker_shows(engine, store, capsys):
+    build(engine, "shown:1", "1")
+    fetch_images([{"kind": "Pod", "spec": {"containers": [{"name": "a", "image": "shown:1"}]}}], {})
+    assert f"({engine.docker('images', '--quiet', 'shown:1')})" in capsys.readouterr().err
 
 
 def test_the_output_of_docker_save_is_loaded(engine, store, tmp_path):
