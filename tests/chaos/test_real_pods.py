@@ -16,6 +16,7 @@ from kube_actors.chaos.report.causes.dependencies import find_dependencies
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import spared_volumes
 from kube_actors.chaos.search.seeds import conclude
+from tests.chaos.judge.records import REQUESTS
 from tests.chaos.test_verdict import CLAIM, app
 
 MOUNT = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
@@ -48,6 +49,22 @@ def test_pods_go_where_the_rehearsal_put_them_whatever_the_clusters_seed():
     assert placement.finish(result.application) == []
     assert nodes_of(result) != nodes_of(baseline())
     assert Placement(slots).finish(baseline().application)
+
+
+@pytest.mark.system
+def test_the_rehearsal_waits_for_the_last_pod_of_a_slow_stateful_set():
+    probe = {"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 45}}
+    plan = evolve(PLAN, manifests=app("db", 3, "StatefulSet", probe))
+    nodes = [NodeSpec("process", "node-1", cpu="4", memory="8Gi")]
+    assert Rehearsal(7, nodes, plan).execute().total() == 3
+
+
+@pytest.mark.parametrize(
+    ("requests", "first"), [(None, "rollout-restart"), (REQUESTS, "kill")], ids=["no data", "data"]
+)
+def test_routine_faults_come_first_unless_data_is_checked(requests, first):
+    experiments = sweep(evolve(REAL, requests=requests), baseline().application, (), {"pause"})
+    assert experiments[0].schedule.entries[0].fault.name == first
 
 
 @pytest.mark.parametrize("possible", [{"pause", "partition"}, {"pause"}])

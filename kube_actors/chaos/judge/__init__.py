@@ -3,7 +3,7 @@
 Each failure in a record becomes a finding, one of ``EXEMPTIONS``, or trouble with the machine.
 """
 
-from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART
+from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SMALL_CLUSTER
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
@@ -15,6 +15,7 @@ from kube_actors.chaos.judge.findings import (
     StaleReads,
     Stall,
     Starvation,
+    StuckRollout,
     Trouble,
     UnfinishedReads,
     Unstartable,
@@ -22,6 +23,7 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
+from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES, without_own_events
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
@@ -41,6 +43,10 @@ __all__ = [
     "RunVerdict",
     "Stall",
     "Starvation",
+    "CLUSTER_NOTICES",
+    "without_own_events",
+    "StuckRollout",
+    "SMALL_CLUSTER",
     "Trouble",
     "UnfinishedReads",
     "Unstartable",

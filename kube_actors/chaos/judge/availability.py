@@ -1,4 +1,4 @@
-"""Judges the requests to each Service, the drains and the rollouts against the limits."""
+"""Judges the requests to each Service, and the drains, against the limits."""
 
 from collections.abc import Iterator
 
@@ -24,12 +24,12 @@ def judge_availability(limits: Limits, record: Record) -> Observations:
     hurt = [name for name, traffic in record.traffic.items() if traffic.failed or traffic.outage_s]
     found: Observations = [*_left_out(record)]
     if record.is_preparation:
-        return [*found, *(Exempted(RESTART, name) for name in (*hurt, *record.unfinished))]
+        return [*found, *(Exempted(RESTART, name) for name in hurt)]
     findings = [*_exceeded(limits, record), *_unknown(limits, record), *_held(limits, record)]
     unmeasured = [name for name, silence in record.silences.items() if not silence.answering]
     held = [name for name, holdup in record.holdups.items() if holdup.refusal]
     failing = {finding.object for finding in findings}
-    tolerated = dict.fromkeys((*hurt, *unmeasured, *held, *record.unfinished))
+    tolerated = dict.fromkeys((*hurt, *unmeasured, *held))
     found += (Exempted(NO_LIMIT, name) for name in tolerated if name not in failing)
     return [*findings, *found]
 

@@ -6,8 +6,12 @@ from kube_actors.campaign import Exemption
 
 NO_LIMIT: Final = Exemption(
     "no-limit",
-    "A Service lost requests or was not measured, or a rollout did not finish, and no limit "
-    "forbids that.",
+    "A Service lost requests or was not measured, or a drain was held up, and no limit forbids "
+    "that.",
+)
+SMALL_CLUSTER: Final = Exemption(
+    "small-cluster",
+    "A rollout did not finish only because the test cluster has no room for its new pods.",
 )
 RESTART: Final = Exemption(
     "restart",
@@ -75,6 +79,7 @@ UNREACHABLE_POD: Final = Exemption(
 
 EXEMPTIONS: Final = (
     NO_LIMIT,
+    SMALL_CLUSTER,
     RESTART,
     LEFT_OUT,
     SILENT_ENDPOINT,

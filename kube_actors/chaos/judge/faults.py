@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
+from kube_actors.chaos.judge.own_events import is_probe_under_pause, pod_of
 from kube_actors.chaos.plan import Plan, name_of
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
@@ -61,15 +62,19 @@ def find_crashes(record: Record) -> list[Exit]:
     """Return the containers that ended by themselves, and were not meant to.
 
     A fault explains one exit of each container that it hit. Further ones, such as failures to boot
-    after a power cut, are crashes.
+    after a power cut, are crashes. A pause explains an exit only if a probe found the container
+    frozen, and the kubelet then ended it.
     """
-    hits = [hit for hit in record.hits if hit.fault.name in _ENDING]
     explained: set[tuple[int, str, str]] = set()
     crashes = []
     for ended in record.exits:
         if ended.was_deleted or not (ended.code or ended.is_server):
             continue
-        keys = {(n, ended.pod, ended.container) for n, hit in enumerate(hits) if _ends(hit, ended)}
+        keys = {
+            (number, ended.pod, ended.container)
+            for number, hit in enumerate(record.hits)
+            if _ends(hit, ended) or _has_kubelet_end(hit, ended, record)
+        }
         if unused := keys - explained:
             explained.add(min(unused))
         else:
@@ -77,8 +82,20 @@ def find_crashes(record: Record) -> list[Exit]:
     return crashes
 
 
+def _has_kubelet_end(hit: Hit, ended: Exit, record: Record) -> bool:
+    """Check whether the kubelet ended a container because it failed its probe under a pause."""
+    follows_pause = hit.fault.name == "pause" and hit.begin_s <= ended.seen_s
+    return follows_pause and any(
+        event.get("reason") == "Killing"
+        and pod_of(event) == ended.pod
+        and event.get("message", "").startswith(f"Container {ended.container} ")
+        and is_probe_under_pause(event, hit, record.epoch_s)
+        for event in record.objects.get("events", ())
+    )
+
+
 def _ends(hit: Hit, ended: Exit) -> bool:
-    is_aimed = ended.pod in hit.targets or ended.node in hit.targets
+    is_aimed = hit.fault.name in _ENDING and not {ended.pod, ended.node}.isdisjoint(hit.targets)
     is_meant = getattr(hit.fault, "container", "") in ("", ended.container)
     has_existed = ended.created_s <= hit.end_s and hit.begin_s <= ended.seen_s + _ROUNDING_S
     is_recent = min(ended.ended_s, ended.seen_s) <= hit.end_s + _NOTICE_S

@@ -5,6 +5,7 @@ from typing import Literal
 from attrs import frozen
 
 from kube_actors.campaign import Exempted
+from kube_actors.chaos.plan import PodState
 from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit
 from kube_actors.checkers.linearizability import Judgement, Model
@@ -38,6 +39,13 @@ class FewRequests:
     """All requests failed for a time, but they were too few to try each pod."""
 
     duration_s: float
+
+
+@frozen
+class StuckRollout:
+    """A rollout had stopped making progress. ``pod`` is a pod that it waits for, if any."""
+
+    pod: PodState | None
 
 
 @frozen
@@ -93,6 +101,7 @@ Detail = (
     | CutShort
     | FewRequests
     | Holdup
+    | StuckRollout
 )
 """The evidence of a finding. A ``Silence`` stands for a Service that was not measured."""
 

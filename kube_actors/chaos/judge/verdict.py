@@ -24,6 +24,7 @@ from kube_actors.chaos.judge.findings import (
     WrongWrites,
 )
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
+from kube_actors.chaos.judge.rollouts import judge_rollouts
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
 from kube_actors.chaos.plan import Limits, Plan
 from kube_actors.chaos.record import Holdup, NoFirstResponse, Record, Silence
@@ -48,12 +49,14 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     model, of_history = _judge_history(plan, record)
     audit, of_writes = judge_writes(plan, record)
     reads, of_reads = judge_reads(plan, record)
+    of_rollouts = judge_rollouts(record)
     seen = [
         *_stop(record),
         *_violated_properties(record),
         *of_history,
         *of_writes,
         *of_reads,
+        *of_rollouts,
         *judge_availability(plan.limits, record),
         *missed,
     ]
@@ -62,7 +65,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         seen += (Exempted(BARE_POD, pod) for pod in record.lost_pods)
         jobs = failed_jobs(record, crashes)
         seen += (Exempted(FAILED_JOB, job) for job in jobs)
-        seen += (Exempted(RECOVERED_CRASH, c.workload) for c in crashes if c.is_server or not jobs)
+        stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
+        over = (crash for crash in crashes if crash.workload not in stuck)
+        seen += (Exempted(RECOVERED_CRASH, c.workload) for c in over if c.is_server or not jobs)
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record) | {
         "acknowledged writes": audit,

@@ -17,11 +17,12 @@ from kube_actors.chaos.plan.application import (
     PodState,
     Workload,
     count_ready,
+    crashing_owned_pod,
     is_node_local,
     name_of,
     pods_by_workload,
     replica_counts,
-    rolling_workloads,
+    rollout_steps_left,
     short_name,
     slices_by_service,
     standby_services,
@@ -65,6 +66,7 @@ from kube_actors.chaos.plan.redundancy import (
 )
 from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.chaos.plan.series import is_spent, needs_first_placement, placement_of
+from kube_actors.chaos.plan.visits import Page, Visit, declared_scheme, pages_of
 
 __all__ = [
     "HOOK",
@@ -120,7 +122,12 @@ __all__ = [
     "read_faults",
     "read_requests",
     "replica_counts",
-    "rolling_workloads",
+    "rollout_steps_left",
+    "crashing_owned_pod",
+    "Page",
+    "Visit",
+    "declared_scheme",
+    "pages_of",
     "short_name",
     "slices_by_service",
     "spread_constraint",

@@ -347,13 +347,29 @@ def can_roll(obj: Object) -> bool:
     return obj["kind"] not in ("Pod", "ReplicaSet") and not (is_held or obj["spec"].get("paused"))
 
 
-def rolling_workloads(objects: Objects) -> list[str]:
-    """Return the workloads that still have pods of an earlier template."""
-    found = []
+def rollout_steps_left(objects: Objects) -> dict[str, int]:
+    """Map each workload whose rollout is under way to the pods that it must still add or remove."""
+    found = {}
     for obj in filter(can_roll, _workloads(objects)):
         status = obj.get("status", {})
         updated = status.get("updatedReplicas", status.get("updatedNumberScheduled", 0))
         total = status.get("replicas", status.get("desiredNumberScheduled", 0))
         if updated < total or status.get("observedGeneration", 0) < obj["metadata"]["generation"]:
-            found.append(name_of(obj))
+            found[name_of(obj)] = (Workload(obj).replicas - updated) + (total - updated)
     return found
+
+
+def crashing_owned_pod(objects: Objects) -> PodState | None:
+    """Return a server's pod that has crashed and not yet restarted, and is of no ``Workload``.
+
+    Such a pod belongs to a custom resource, so ``replica_counts`` does not cover it.
+    """
+    counted = {name_of(pod) for pods in pods_by_workload(objects).values() for pod in pods}
+    for pod in objects.get("pods", ()):
+        state, status = state_of(pod), pod["status"]
+        has_ended = any("terminated" in c["state"] for c in status.get("containerStatuses", ()))
+        is_crashing = state.state == "CrashLoopBackOff" or (state.state == STARTING and has_ended)
+        is_server = pod["spec"]["restartPolicy"] == "Always" and status.get("phase") != "Failed"
+        if is_crashing and is_server and state.name not in counted:
+            return state
+    return None

@@ -160,7 +160,8 @@ def sweep(
     possible = real_pod_faults if plan.real_time else _SIMULATED
     found[:0] = group_experiments(plan, app, groups, possible, random)
     if plan.real_time:
-        found.sort(key=lambda experiment: urgency(experiment.schedule.entries[0]))
+        checks_data = plan.write_check is not None
+        found.sort(key=lambda each: urgency(each.schedule.entries[0], checks_data=checks_data))
     return [
         experiment
         for experiment in found

@@ -18,15 +18,19 @@ _SHORT_S: Final = 15.0
 _MEDIUM_S: Final = 50.0
 _LONG_S: Final = 130.0
 """By then, a dead node has been noticed, and the programs' own timeouts have passed."""
+_ROUTINE: Final = ("rollout-restart", "pod-kill")
 _KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill")
 
 
-def urgency(entry: Entry) -> tuple[int, int]:
+def urgency(entry: Entry, *, checks_data: bool) -> tuple[int, int]:
     """Return a key by which faults that are short, and likely to lose data, come first.
 
-    Those that move pods come last, since a fault of a node needs a new start after them.
+    Faults that move pods come last, since a fault of a node needs a new start after them. But if
+    no data is checked, the routine faults that every application meets come before all others.
     """
     name, for_s = entry.fault.name, entry.for_s or 0
+    if name in _ROUTINE and not checks_data:
+        return -1, _ROUTINE.index(name)
     sides: tuple[str, ...] = getattr(entry.fault, "targets", ())
     if name not in _KEEPS_PODS or (name == "kill" and for_s > _SHORT_S):
         return 5, {"kill": 1, "drain": 2}.get(name, 3)

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from attrs import Factory, frozen
 
 from kube_actors.api import Object
-from kube_actors.chaos.plan import Application, Group, Objects, PodState
+from kube_actors.chaos.plan import Application, Group, Objects, PodState, Visit
 from kube_actors.chaos.record.events import (
     CpuWait,
     Exit,
@@ -53,6 +53,7 @@ class Record:
         traffic: The figures of each Service and probe, and of each workload without a Service.
         requests: The API's and each probe's requests, as (time, latency, succeeded).
         silences: The Services of which an endpoint did not answer before the faults.
+        visits: What the load sent to each Service that runs a program, and has no probe or writes.
         excluded: The Services that the user left out.
         writes: The writes of the plan's client, if the run came as far as reading them.
         properties: What the pods reported.
@@ -99,6 +100,7 @@ class Record:
     traffic: Mapping[str, Traffic] = Factory(dict)
     requests: Mapping[str, Sequence[tuple[float, float, bool]]] = Factory(dict)
     silences: Mapping[str, Silence] = Factory(dict)
+    visits: Mapping[str, Visit] = Factory(dict)
     excluded: tuple[str, ...] = ()
     writes: WriteHistory | None = None
 

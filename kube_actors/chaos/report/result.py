@@ -6,7 +6,7 @@ from typing import NamedTuple
 from attrs import Factory, define
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import Application, Group, PodState
+from kube_actors.chaos.plan import Application, Group, PodState, Visit
 from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Traffic
 from kube_actors.checkers import ReadAudit, Write, WriteAudit
 from kube_actors.faults import Evidence, Schedule
@@ -81,6 +81,7 @@ class Result:
         reads: What the reads during the faults showed, if one succeeded.
         sent: The run's own writes.
         has_skipped: True if the clock could jump over idle time.
+        visits: What the load sent to each Service that runs a program, and has no probe or writes.
     """
 
     seed: int
@@ -125,6 +126,7 @@ class Result:
     reads: ReadAudit | None = None
     sent: tuple[Write, ...] = ()
     has_skipped: bool = False
+    visits: dict[str, Visit] = Factory(dict)
 
     @property
     def violations(self) -> list[Violation]:

@@ -128,7 +128,8 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
         return evolve(row, after=f"not tried: {error}")
     if not reruns or len(traffic) < len(reruns):
         return evolve(row, helps=False, after="the patched manifests do not start")
-    if any(run.violation and run.violation.invariant == "recovery" for run in reruns):
+    failed_runs = [run for run in reruns if run.violation and run.violation.invariant == "recovery"]
+    if any(before.kind != "rollout" or not run.unfinished for run in failed_runs):
         return evolve(row, after="not known: the run did not recover")
     if before.kind in _OUTAGES:
         outage_s = max(found.outage_s for found in traffic)

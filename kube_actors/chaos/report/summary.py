@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import Group, short_name
+from kube_actors.chaos.plan import Group, Page, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.causes import find_dependencies
 from kube_actors.chaos.report.phrases import describe_crash, describe_reads, last_lines, seconds
@@ -159,6 +159,7 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
     lines = [str(dependency) for dependency in find_dependencies(results)]
     lines += _crash_lines(results)
+    lines += _load_lines(results)
     if audits := [result.writes for result in results if result.writes]:
         unread = sum(bool(run.injected and not run.writes) for run in results)
         rest = f"; not counting {unread} run{'s' * (unread != 1)} that ended before the final reads"
@@ -168,7 +169,7 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
     checked = {name for run in results for name in run.evidence.checked}
     limited = checked & {"max-outage", "max-errors", "max-drain"}
-    if not limited and any(row.weakness.under for row in rows):
+    if not limited and any(row.weakness.under and row.weakness.kind != "rollout" for row in rows):
         lines.append(
             "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."
         )
@@ -187,6 +188,29 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
             "note: a second replica is wrong for a pod that keeps data, as a database does."
         )
     return lines
+
+
+def _load_lines(results: Sequence[Result]) -> Iterator[str]:
+    """Say what the load sent to each Service that runs a program, and what that cannot show."""
+
+    def describe(page: Page) -> str:
+        errors = " or ".join(map(str, sorted(page.usual_errors)))
+        return f"{page.path} (status {errors} before any fault too)" if errors else page.path
+
+    visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    bare = []
+    for name, visit in visits.items():
+        service = short_name(name, list(visits))
+        if visit.pages:
+            scheme = "HTTPS" if visit.uses_tls else "HTTP"
+            yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
+        else:
+            bare.append(service)
+    if bare:
+        yield (
+            f"load: {', '.join(bare)} got only bare connections. Such a row proves little, since a "
+            "broken program still accepts them; --probe, --requests or --client ask more"
+        )
 
 
 def _crash_lines(results: Sequence[Result]) -> Iterator[str]:

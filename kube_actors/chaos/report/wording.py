@@ -6,7 +6,9 @@ from typing import Final, assert_never
 
 from kube_actors.api.storage import SIMULATED_VOLUMES
 from kube_actors.chaos.judge import (
+    CLUSTER_NOTICES,
     FAILED_JOB,
+    SMALL_CLUSTER,
     CutShort,
     FewRequests,
     Limited,
@@ -17,11 +19,13 @@ from kube_actors.chaos.judge import (
     StaleReads,
     Stall,
     Starvation,
+    StuckRollout,
     UnfinishedReads,
     Unstartable,
     UnusableClient,
     WrongHistory,
     WrongWrites,
+    without_own_events,
 )
 from kube_actors.chaos.plan import (
     DEFAULT_CLASS,
@@ -136,7 +140,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         },
         set_up_error=set_up_error,
         event_lines=event_lines(record.objects.get("events", ()), record.epoch_s),
-        signals=read_signals(record.objects, record.pods, record.epoch_s),
+        signals=read_signals(without_own_events(record), record.pods, record.epoch_s),
         is_preparation=record.is_preparation,
         further_violations=violations[1:],
         exempted=list(verdict.exempted),
@@ -149,6 +153,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         reads=verdict.reads,
         sent=record.writes.writes[record.writes.earlier :] if record.writes else (),
         has_skipped=record.has_skipped,
+        visits=dict(record.visits),
     )
 
 
@@ -197,6 +202,11 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
         case FewRequests(duration_s):
             every = f"every request failed for {seconds(duration_s)}"
             return f"it was not measured: {every}, but not every pod got one; raise --rate"
+        case StuckRollout(pod):
+            text = "its rollout did not finish"
+            text += f": {pod.name} is {describe_state(pod)}" if pod else ""
+            why = why_not_ready(finding.object, record)
+            return _joined(text, why, *_cannot_start(record, verdict))
         case Holdup(drain, duration_s, refusal):
             return f"it held up {drain} for {seconds(duration_s)}. {refusal}".strip()
         case _:
@@ -379,8 +389,14 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
         yield _UNDECIDED
     jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
     yield from (f"{job} has not succeeded; --expect can require that" for job in jobs)
+    for each in verdict.exempted:
+        if each.exemption == SMALL_CLUSTER:
+            yield (
+                f"the rollout of {each.subject} was not tested to its end: the test cluster has no "
+                "room for its new pod; raise --nodes, or give larger nodes in --config"
+            )
     events = record.objects.get("events", ()) if record.real_nodes else ()
-    yield from (event["message"] for event in events if event.get("reason") == "NotEnforced")
+    yield from (event["message"] for event in events if event.get("reason") in CLUSTER_NOTICES)
     yield from (_stall(*stall) for stall in record.stalls[:1])
     yield from map(_starvation, sorted(verdict.starved, key=lambda each: each.waited_s)[-1:])
 

@@ -4,9 +4,7 @@ On a simulated node, a bare connection sends no packets: it is decided from the 
 and the state of the container. That also works for scripted pods, which have no sockets.
 """
 
-import re
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from functools import cached_property, partial
 from typing import Final, NamedTuple
 
@@ -15,7 +13,7 @@ from anyio.abc import ByteStream
 
 from kube_actors.actor import Address, MemoryNetwork
 from kube_actors.api import Object
-from kube_actors.chaos.plan import REQUEST_S, Probe, name_of
+from kube_actors.chaos.plan import REQUEST_S, Page, Probe, name_of
 from kube_actors.chaos.record import (
     NO_LOCAL_POD,
     NODE_DOWN,
@@ -25,6 +23,7 @@ from kube_actors.chaos.record import (
     STOPPED,
     TIMED_OUT,
 )
+from kube_actors.chaos.run.http_get import get
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Pause
@@ -33,8 +32,6 @@ from kube_actors.outbound import connect_tcp
 from kube_actors.simulation.network import Host, connect
 
 _SYN_TIMES_S: Final = (0.0, 1.0)
-_NO_BODY: Final = (204, 304)
-_HEAD_BYTES_MAX: Final = 1 << 16
 _CLIENT: Final = Address("load")
 REAL, PROGRAM, SCRIPTED = "real", "program", "scripted"
 Talk = Callable[[ByteStream], Awaitable[str]]
@@ -203,27 +200,5 @@ class Dialer:
 
 
 async def _get(stream: ByteStream, probe: Probe) -> str:
-    request = f"GET {probe.path} HTTP/1.1\r\nHost: {probe.service}\r\nConnection: close\r\n\r\n"
-    await stream.send(request.encode())
-    head = b""
-    while len(head) < len(b"HTTP/1.1 200"):
-        head += await stream.receive()
-    if (status := re.match(rb"HTTP/1\.[01] (\d{3})", head)) is None:
-        return "got no HTTP response"
-    if not 200 <= int(status[1]) < 400:
-        return f"got status {int(status[1])}"
-    return "" if int(status[1]) in _NO_BODY else await _rest(stream, head)
-
-
-async def _rest(stream: ByteStream, received: bytes) -> str:
-    """Wait for a body whose length the head states. Any other may be a stream that never ends."""
-    with suppress(anyio.EndOfStream):
-        while not re.search(rb"\n\r?\n", received) and len(received) < _HEAD_BYTES_MAX:
-            received += await stream.receive()
-    head, _, body = received.partition(b"\r\n\r\n")
-    length = re.search(rb"(?im)^content-length: *(\d{1,18})\r?$", head)
-    left = int(length[1]) - len(body) if length and head != received else 0
-    with suppress(anyio.EndOfStream):
-        while left > 0:
-            left -= len(await stream.receive())
-    return "got an incomplete response" if left > 0 else ""
+    page = Page(probe.path)
+    return await get(stream, host=probe.service, page=page, accepts=lambda code: 200 <= code < 400)

@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from random import Random
 from typing import Final
 
@@ -17,6 +17,7 @@ from kube_actors.chaos.plan import (
     Application,
     Objects,
     Probe,
+    Visit,
     is_node_local,
     name_of,
     pods_by_workload,
@@ -35,6 +36,7 @@ from kube_actors.chaos.record import (
 )
 from kube_actors.chaos.run.dialer import SCRIPTED, Backend, Dialer, Talk
 from kube_actors.chaos.run.node_balancer import NodeBalancer
+from kube_actors.chaos.run.visits import Visitor
 from kube_actors.proxy import draw_lag_s
 
 _RECHECK_S: Final = 1.0
@@ -52,6 +54,7 @@ class _Target:
     cluster_ip: str = ""
     probe: Probe | None = None
     write: Callable[[], Awaitable[str]] | None = None
+    visit: Visit = Factory(Visit)
     is_partial: bool = False
     failed_s: float = -math.inf
     turn: int = 0
@@ -66,8 +69,11 @@ class _Target:
 def require_port(probe: Probe, service: Object, origin: str = "probe") -> None:
     """Raise ValueError unless a probe can be sent to the Service."""
     ports = [port["port"] for port in service["spec"].get("ports", ())]
-    if service["spec"].get("clusterIP", "None") == "None" or probe.port not in ports:
-        raise ValueError(f"{origin} {probe}: the Service has no cluster IP, or not that port")
+    if service["spec"].get("type") == "ExternalName":
+        raise ValueError(f"{origin} {probe}: an ExternalName Service leads out of the cluster")
+    if probe.port not in ports:
+        known = ", ".join(map(str, ports)) or "none"
+        raise ValueError(f"{origin} {probe}: the Service does not have that port; it has {known}")
 
 
 class Load:
@@ -133,7 +139,8 @@ class Load:
 
     def _needs_proxy(self, target: _Target) -> bool:
         """Check whether only a real proxy knows the endpoints, since they are not pods."""
-        return self._dialer.has_real_proxy and not target.workloads
+        is_headless = target.cluster_ip == "None"
+        return self._dialer.has_real_proxy and not target.workloads and not is_headless
 
     def _target(
         self, name: str, probe: Probe | None, app: Application, objects: Objects
@@ -173,6 +180,15 @@ class Load:
         reason = next(filter(None, reasons), NO_ENDPOINT)
         return Silence(reason, reasons.count(""), len(reasons), is_scripted)
 
+    async def explore(
+        self, name: str, app: Application, objects: Objects, patience_s: float
+    ) -> Visit | None:
+        """Find out what a Service's pods answer. Returns None if they run no program."""
+        self._remember(objects)
+        backends = self._target(name, None, app, objects).backends
+        pods = {each: self._pods[each.uid] for each in backends if each.kind != SCRIPTED}
+        return await Visitor(self._dialer, name).explore(pods, patience_s) if pods else None
+
     def aim(
         self,
         app: Application,
@@ -181,6 +197,7 @@ class Load:
         *,
         left_out: Collection[str],
         partial: Collection[str],
+        visits: Mapping[str, Visit],
     ) -> None:
         """Choose the targets. Some endpoints of the ``partial`` Services never answered."""
         probed = [(probe.service_name, probe) for probe in probes]
@@ -190,6 +207,7 @@ class Load:
         for name, probe in (*probed, *plain):
             target = self._target(name, probe, app, objects)
             target.is_partial = name in partial
+            target.visit = visits.get(name, target.visit)
             self._targets[f"service/{probe}" if probe else name] = target
         served = {name for target in self._targets.values() for name in target.workloads}
         for name, workload in app.workloads.items():
@@ -348,6 +366,8 @@ class Load:
         is_foreseen = any(map(self._dialer.is_down, suspects))
         if target.write:
             reason = await target.write()
+        elif backend and target.visit.pages:
+            reason = await self._visit(target, backend)
         else:
             reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
         latency_s = anyio.current_time() - began_s
@@ -356,6 +376,12 @@ class Load:
         if not reason and is_foreseen and endpoints == 1 and latency_s > _PROMPT_S:
             reason = WAITED
         self._record(target, number, Failure(reason, endpoints, is_foreseen), latency_s)
+
+    async def _visit(self, target: _Target, backend: Backend) -> str:
+        def is_stopping() -> bool:
+            return "deletionTimestamp" in self._pods.get(backend.uid, {}).get("metadata", ())
+
+        return await Visitor(self._dialer, target.service).visit(backend, target.visit, is_stopping)
 
     def _record(self, target: _Target, number: int, outcome: Failure, latency_s: float) -> None:
         """Note how a request ended. One that succeeded has no reason."""

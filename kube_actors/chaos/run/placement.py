@@ -12,7 +12,7 @@ import anyio
 
 from kube_actors.api import Object, StatusError, UnknownKind
 from kube_actors.campaign.runner import ClusterRun
-from kube_actors.chaos.plan import Application, Plan
+from kube_actors.chaos.plan import STARTING, Application, Plan, state_of
 from kube_actors.chaos.record import Misplaced
 from kube_actors.chaos.run.installation import all_objects, install
 from kube_actors.chaos.run.storage import Storage
@@ -38,6 +38,12 @@ def _identity(pod: Object) -> str:
 
 def _slots(pods: Iterable[Object]) -> Slots:
     return Counter((_identity(pod), node) for pod in pods if (node := pod["spec"].get("nodeName")))
+
+
+def _holds_up_successor(pod: Object) -> bool:
+    """Check for a starting pod of a StatefulSet, whose next pod may wait until it is ready."""
+    is_member = "statefulset.kubernetes.io/pod-name" in (pod["metadata"].get("labels") or {})
+    return is_member and state_of(pod).state == STARTING
 
 
 class Rehearsal(ClusterRun[Slots]):
@@ -67,8 +73,9 @@ class Rehearsal(ClusterRun[Slots]):
             return  # The real run reports it, unless only real pods can accept these manifests.
         for _ in range(_STEPS_MAX):
             await anyio.sleep(_STEP_S)
-            before, self._slots = self._slots, _slots(await self.cluster.client.items("pods"))
-            if self._slots == before:
+            pods = await self.cluster.client.items("pods")
+            before, self._slots = self._slots, _slots(pods)
+            if self._slots == before and not any(map(_holds_up_successor, pods)):
                 return
 
     async def disturb(self) -> None:

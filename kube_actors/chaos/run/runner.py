@@ -25,12 +25,13 @@ from kube_actors.chaos.plan import (
     Plan,
     WriteCheck,
     combination,
+    crashing_owned_pod,
     find_groups,
     has_members,
     name_of,
     pods_by_workload,
     replica_counts,
-    rolling_workloads,
+    rollout_steps_left,
     state_of,
     with_members,
 )
@@ -76,7 +77,7 @@ from kube_actors.chaos.run.real_pods import (
     write_back,
 )
 from kube_actors.chaos.run.storage import Storage
-from kube_actors.chaos.run.subjects import await_answers, choose_subjects
+from kube_actors.chaos.run.subjects import await_answers, choose_subjects, explore_services
 from kube_actors.chaos.run.survey import Survey
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.cluster import Cluster, Timings
@@ -219,7 +220,8 @@ class ChaosRun(ClusterRun[Record]):
             self._load.add_client(
                 self._writer.subject, app, self._mirror.objects(), self._writer.write
             )
-        self._load.aim(app, plan.probes, self._mirror.objects(), left_out=left_out, partial=uneven)
+        objects, visits = self._mirror.objects(), self._record.visits
+        self._load.aim(app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits)
         self._add(scripted=self._scripted())
 
     async def _install(self) -> None:
@@ -283,7 +285,10 @@ class ChaosRun(ClusterRun[Record]):
                 self._stop_for(RequestsFail(silence.reason), str(probe), round(waited_s))
                 await anyio.sleep_forever()
         uneven = {name for name, silence in silences.items() if silence.answering}
-        return subjects.left_out | (silences.keys() - uneven), uneven
+        left_out = subjects.left_out | (silences.keys() - uneven)
+        plain = [name for name, probe in subjects.services if not probe and name not in left_out]
+        self._add(visits=await explore_services(plan, plain, self._load, objects()))
+        return left_out, uneven
 
     async def _begin_writes(self, check: WriteCheck) -> None:
         plan, objects, app = self._plan, self._mirror.objects, self._record.application
@@ -377,14 +382,8 @@ class ChaosRun(ClusterRun[Record]):
         """Wait for the rollouts that the faults began and until all is well, then read back."""
         plan, self._phase = self._plan, "recovery"
         healed_s = anyio.current_time() - _TAIL_S
-
-        async def unfinished() -> list[str]:
-            names = rolling_workloads(self._mirror.objects())
-            return [name for name in names if name in self._timelines.pods]
-
         if any(isinstance(entry.fault, RolloutRestart) for entry in self._record.schedule.entries):
-            names = await settle(unfinished, timeout_s=plan.recover_s, stable_s=0)
-            self._add(unfinished=tuple(names or ()))
+            await self._await_rollouts()
         await self._settle(plan.expect)
         crashes = await self._outlast_crashes(healed_s, 0)
         if self._writer:
@@ -393,6 +392,21 @@ class ChaosRun(ClusterRun[Record]):
             await self._outlast_crashes(healed_s, crashes)
             if (found := self._problem(())) and isinstance(found[0], NotReady):
                 await self._settle(plan.expect)
+
+    async def _await_rollouts(self) -> None:
+        """Wait until the rollouts end, or make no progress for ``recover_s``, as kubectl does."""
+
+        async def steps_left() -> dict[str, int]:
+            steps = rollout_steps_left(self._mirror.objects())
+            return {name: count for name, count in steps.items() if name in self._timelines.pods}
+
+        fewest = await steps_left()
+        while left := await settle(steps_left, timeout_s=self._plan.recover_s, stable_s=0):
+            moved = {name: n for name, n in left.items() if n < fewest.get(name, math.inf)}
+            if not moved:
+                self._add(unfinished=tuple(left))
+                return
+            fewest |= moved
 
     async def _outlast_crashes(self, healed_s: float, known: int) -> int:
         """After a new crash, wait until all is well for longer than any crashed server had run.
@@ -454,7 +468,7 @@ class ChaosRun(ClusterRun[Record]):
         end_s = self.now_s
         origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
         images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
-        events = self._events()
+        events, rolling = self._events(), rollout_steps_left(objects)
         services = {
             each["spec"].get("clusterIP"): name_of(each) for each in objects.get("services", ())
         }
@@ -470,6 +484,7 @@ class ChaosRun(ClusterRun[Record]):
             pods=timelines.pods,
             holdups=timelines.holdups,
             exits=self._containers.exits(origin_s, epoch_s),
+            unfinished=tuple(name for name in self._record.unfinished if name in rolling),
             lost_pods=tuple(self._lost_pods(objects)),
             traffic=self._load.traffic(),
             requests=timelines.requests | self._load.probe_requests(),
@@ -552,6 +567,8 @@ class ChaosRun(ClusterRun[Record]):
                 pods = map(state_of, pods_by_workload(objects).get(name, ()))
                 pod = next((pod for pod in pods if pod.state != READY), None)
                 return NotReady(ready, desired, pod), name
+        if self._phase == "recovery" and (crashing := crashing_owned_pod(objects)):
+            return NotReady(0, 1, crashing), crashing.name
         writes = self._timelines.requests.get("API")
         if writes and not writes[-1][2]:
             return RequestsFail(), "API"

@@ -115,6 +115,7 @@ class SeriesRun(ChaosRun):
             record.seed,
             application=record.application,
             silences=record.silences,
+            visits=record.visits,
             excluded=record.excluded,
             scripted=record.scripted,
             real_pod_faults=record.real_pod_faults,

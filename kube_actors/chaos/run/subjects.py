@@ -10,6 +10,7 @@ from kube_actors.chaos.plan import (
     Objects,
     Plan,
     Probe,
+    Visit,
     slices_by_service,
     standby_services,
 )
@@ -98,3 +99,23 @@ async def await_answers(
         if all(waited_s >= patience_s(plan, key[1], found) for key, found in silent.items()):
             return silent, waited_s
         await anyio.sleep(min(1 + waited_s // 30, _PERIOD_S_MAX))
+
+
+async def explore_services(
+    plan: Plan, names: Sequence[str], load: Load, objects: Objects
+) -> dict[str, Visit]:
+    """Return what the load will send to each of these Services whose pods run a program."""
+    app, found = Application.of(objects), dict[str, Visit]()
+    written = plan.requests and not plan.client and plan.requests.write.target.service_name
+
+    async def explore(name: str) -> None:
+        if visit := await load.explore(name, app, objects, plan.recover_s):
+            found[name] = visit
+
+    async with anyio.create_task_group() as tasks:
+        for name in (name for name in names if name in app.services and name != written):
+            if plan.real_time:
+                tasks.start_soon(explore, name)
+            else:
+                await explore(name)  # It sends nothing, and further tasks would change the run.
+    return dict(sorted(found.items()))

@@ -8,11 +8,23 @@ from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.chaos.judge import exemptions, reads_left_s
+from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
 from kube_actors.chaos.plan.plan import Limits
 from kube_actors.chaos.record.events import NotReady, Silence, Stop, Unloaded, Withheld
 from kube_actors.chaos.report.summary import exemptions_of
 from kube_actors.chaos.search.seeds import conclude
-from tests.chaos.judge.records import PLAN, POD, WEB, down, ended, injected, outcome, reads, record
+from tests.chaos.judge.records import (
+    NODE,
+    PLAN,
+    POD,
+    WEB,
+    down,
+    ended,
+    injected,
+    outcome,
+    reads,
+    record,
+)
 
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
 GENERATED, REAL = evolve(PLAN, schedule=None), evolve(PLAN, real_time=True)
@@ -35,6 +47,13 @@ def silent(answering):
     return {WEB: Silence("timed out", answering, 2, False)}
 
 
+def stuck_rollout(message, state=UNSCHEDULABLE, name="deployment/default/web"):
+    pods = (PodState("pod/default/old", NODE, READY), PodState(POD, "", state, message))
+    return record(unfinished=(name,), pods={name: [(0, pods)]})
+
+
+FULL = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules"
+NO_PORT = "0/3 nodes are available: 3 node(s) didn't have free ports for the requested pod ports"
 MISSED, UNREACHED = withheld(faults.PodKill(POD)), withheld(faults.Delay(POD, 1), True)
 OUTAGE = record(traffic=down(range(9)))
 RESTARTED = evolve(OUTAGE, group="restart", is_preparation=True)
@@ -49,6 +68,30 @@ CASES = [
         (PLAN, record(silences=silent(0))),
         (LIMITED, record(silences=silent(0))),
         "max-outage",
+    ),
+    (
+        "small-cluster",
+        (PLAN, stuck_rollout("0/3 nodes are available: 3 Insufficient cpu")),
+        (PLAN, stuck_rollout("", "CrashLoopBackOff")),
+        "recovery",
+    ),
+    (
+        "small-cluster",
+        (PLAN, stuck_rollout(FULL)),
+        (PLAN, stuck_rollout(f"{FULL}, 2 node(s) had volume node affinity conflict")),
+        "recovery",
+    ),
+    (
+        "small-cluster",
+        (PLAN, stuck_rollout(NO_PORT)),
+        (PLAN, stuck_rollout(NO_PORT, name="daemonset/default/web")),
+        "recovery",
+    ),
+    (
+        "restart",
+        (LIMITED, RESTARTED),
+        (PLAN, evolve(stuck_rollout("", "CrashLoopBackOff"), is_preparation=True)),
+        "recovery",
     ),
     ("restart", (LIMITED, RESTARTED), (LIMITED, evolve(RESTARTED, stop=STUCK)), "recovery"),
     (

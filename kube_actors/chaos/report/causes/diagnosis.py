@@ -6,6 +6,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from kube_actors.api import Object
+from kube_actors.chaos.judge import without_own_events
 from kube_actors.chaos.plan import (
     READY,
     TERMINATING,
@@ -76,7 +77,7 @@ def why_not_ready(name: str, record: Record) -> str:
 
     If it is a Service, that of its workloads.
     """
-    objects = record.objects
+    objects = without_own_events(record)
     app = Application.of(objects, with_empty=True)
     current = pods_by_workload(objects)
     pods: dict[str, PodTimeline] = {
@@ -85,6 +86,7 @@ def why_not_ready(name: str, record: Record) -> str:
     }
     signals = read_signals(objects, pods, record.epoch_s)
     short = {each for each, found in app.workloads.items() if len(found.pods) < found.replicas}
+    short |= set(record.unfinished)  # A rollout lacks the pod that it would add.
     signals = [s for s in signals if s.reason != "FailedCreate" or s.workload in short]
     found = obstacles_of(signals, app, app.services.get(name, (name,)), math.inf)
     hooks = (app.webhooks[each.key] for each in found if each.key in app.webhooks)

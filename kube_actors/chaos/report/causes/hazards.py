@@ -6,7 +6,12 @@ Each hazard becomes a warning row of the verdict. It does not fail the run.
 from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import SIMULATE_PREFIX, Object, containers_of
-from kube_actors.api.storage import LOCAL_PROVISIONER, PROVISIONED_BY, network_disk
+from kube_actors.api.storage import (
+    DISK_PROVISIONER,
+    LOCAL_PROVISIONER,
+    PROVISIONED_BY,
+    network_disk,
+)
 from kube_actors.chaos.plan import (
     HEALTH_CHECK_S,
     HOSTNAME,
@@ -127,7 +132,8 @@ def _attachment(claim: str, namespace: str, objects: Objects) -> str:
             if (disk := network_disk(spec)) and disk.driver not in unattached:
                 return "attaches"
             provisioner = volume["metadata"].get("annotations", {}).get(PROVISIONED_BY)
-            if provisioner == LOCAL_PROVISIONER and spec.get("storageClassName") == "standard":
+            is_ours = provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER)
+            if is_ours and spec.get("storageClassName") == "standard":
                 return "would, on a network disk, attach"
     return ""
 

@@ -1,0 +1,42 @@
+"""Judges the rollouts that had not finished when the faults were over."""
+
+import re
+from typing import Final
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.exemptions import SMALL_CLUSTER
+from kube_actors.chaos.judge.findings import Observations, RunFinding, StuckRollout
+from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
+from kube_actors.chaos.record import Record
+
+_NEEDS_LARGER_NODE: Final = re.compile(r"Insufficient |Too many pods")
+_NEEDS_FURTHER_NODE: Final = re.compile(
+    r"anti-affinity rules|free ports|topology spread constraints(?! \(missing)"
+)
+_TIED_TO_NODE: Final = re.compile(r"[Vv]olume|match pod affinity")
+"""These three match the reasons that Kubernetes' scheduler gives for refusing nodes."""
+
+
+def judge_rollouts(record: Record) -> Observations:
+    """Return a failed recovery for each stuck rollout, unless more nodes would let it finish."""
+    found: Observations = []
+    for name in record.unfinished:
+        if record.stop and record.stop.object == name:
+            continue  # That finding is about the same pods.
+        timeline = record.pods.get(name)
+        waiting = [pod for pod in timeline[-1][1] if pod.state != READY] if timeline else []
+        others = [pod for pod in waiting if not _lacks_only_room(name, pod)]
+        if waiting and not others:
+            found.append(Exempted(SMALL_CLUSTER, name))
+        else:
+            detail = StuckRollout(others[0] if others else None)
+            found.append(RunFinding("recovery", name, record.end_s, detail))
+    return found
+
+
+def _lacks_only_room(workload: str, pod: PodState) -> bool:
+    if pod.state != UNSCHEDULABLE:
+        return False
+    can_move = not workload.startswith("daemonset/") and not _TIED_TO_NODE.search(pod.message)
+    needs_further_node = can_move and _NEEDS_FURTHER_NODE.search(pod.message)
+    return bool(needs_further_node or _NEEDS_LARGER_NODE.search(pod.message))

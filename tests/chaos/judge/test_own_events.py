@@ -1,0 +1,52 @@
+"""What our own cluster or our own fault did is no weakness of the application."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from kube_actors.chaos.judge import judge_run, without_own_events
+from tests.chaos.judge.records import PLAN, ended, record
+
+KILLING = "Container main failed liveness probe, will be restarted"
+
+
+def event(reason, message, first_s, last_s=None, pod="web-0"):
+    """The record's pause of web-0 lasts from 1 s to 9 s."""
+    first, last = (datetime.fromtimestamp(s, UTC).isoformat() for s in (first_s, last_s or first_s))
+    return {
+        "metadata": {"creationTimestamp": first},
+        "involvedObject": {"kind": "Pod", "namespace": "default", "name": pod},
+        "reason": reason,
+        "message": message,
+        "lastTimestamp": last,
+    }
+
+
+@pytest.mark.parametrize(
+    ("found", "is_ours"),
+    [
+        (event("NotEnforced", "this node does not enforce requests.cpu", 50), True),
+        (event("Unhealthy", "Liveness probe failed: timeout", 3, 8), True),
+        (event("Unhealthy", "Liveness probe failed: timeout", 3, 60), False),
+        (event("Unhealthy", "Liveness probe failed: timeout", 3, pod="web-1"), False),
+        (event("FailedMount", "no such secret", 3), False),
+    ],
+)
+def test_only_our_notices_and_probes_of_a_paused_pod_are_left_out(found, is_ours):
+    kept = without_own_events(record(objects={"events": [found]}))["events"]
+    assert kept == ([] if is_ours else [found])
+
+
+@pytest.mark.parametrize(
+    ("events", "exits_s", "crashes_s"),
+    [
+        ([event("Killing", KILLING, 8)], [10], []),
+        ([event("Killing", KILLING, 8)], [10, 30], [30]),
+        ([event("Killing", KILLING, 50)], [51], [51]),
+        ([event("Killing", KILLING.replace("main", "sidecar"), 8)], [10], [10]),
+        ([], [10], [10]),
+    ],
+)
+def test_a_pause_explains_only_the_restart_by_a_probe_that_it_failed(events, exits_s, crashes_s):
+    found = record(objects={"events": events}, exits=tuple(map(ended, exits_s)))
+    assert [crash.seen_s for crash in judge_run(PLAN, found).crashes] == crashes_s
