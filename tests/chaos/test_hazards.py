@@ -4,7 +4,9 @@ import anyio
 import pytest
 
 from kube_actors import chaos, faults
+from kube_actors.api.storage import DISK_PROVISIONER, LOCAL_PROVISIONER, PROVISIONED_BY
 from kube_actors.chaos.record.traffic import NO_LOCAL_POD, NOT_LISTENING
+from kube_actors.chaos.report.causes.hazards import _attachment
 from kube_actors.chaos.run.dialer import Backend
 from kube_actors.chaos.run.node_balancer import NodeBalancer
 from kube_actors.chaos.run.storage import volume_kind
@@ -44,6 +46,14 @@ def with_disk(name, **spec):
 def warnings_of(result):
     rows = (row.weakness for row in chaos.worst_rows([result]))
     return {row.subject.split("/")[2]: row.cause for row in rows if row.kind == "warning"}
+
+
+@pytest.mark.parametrize("provisioner", [LOCAL_PROVISIONER, DISK_PROVISIONER])
+def test_a_claim_of_the_default_class_counts_as_a_network_disk_with_or_without_root(provisioner):
+    spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "standard"}
+    spec["claimRef"] = {"namespace": "default", "name": "data"}
+    volume = {"metadata": {"annotations": {PROVISIONED_BY: provisioner}}, "spec": spec}
+    assert "network disk" in _attachment("data", "default", {"persistentvolumes": [volume]})
 
 
 @pytest.mark.system
