@@ -6,7 +6,7 @@ from typing import NamedTuple
 from attrs import Factory, define
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import Application, Group, PodState
+from kube_actors.chaos.plan import Application, Group, PodState, Visit
 from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Traffic
 from kube_actors.checkers import ReadAudit, Write, WriteAudit
 from kube_actors.faults import Evidence, Schedule
@@ -82,6 +82,7 @@ class Result:
         sent: The run's own writes.
         outdated_images: For each image of which Docker or Podman may have a newer build, why.
         has_skipped: True if the clock could jump over idle time.
+        visits: What the load sent to each Service that runs a program, and has no probe or writes.
     """
 
     seed: int
@@ -127,6 +128,7 @@ class Result:
     sent: tuple[Write, ...] = ()
     has_skipped: bool = False
     outdated_images: dict[str, str] = Factory(dict)
+    visits: dict[str, Visit] = Factory(dict)
 
     @property
     def violations(self) -> list[Violation]:
