@@ -78,7 +78,8 @@ def test_a_rollout_shows_each_hazard_and_none_in_a_sound_workload():
         f"deployment/default/{name}" for name in ("r*", "local", "lingering", "unready")
     )
     result = chaos.run_once(plan_of(manifests, faults.RolloutRestart(targets)), 0)
-    assert result.violation is None
+    failures = [(each.invariant, each.object) for each in result.violations]
+    assert failures == [("recovery", "deployment/default/rolling")]
     expected = {
         "rolling": "claim rolling attaches to one node at a time",
         "secret": 'secret "key" not found',

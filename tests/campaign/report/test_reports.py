@@ -245,7 +245,8 @@ def in_chromium(path: Path, tmp_path: Path, fragment: str = "", size: str = "120
     ]
     process = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True)
     console = [line for line in process.stderr.splitlines() if "CONSOLE" in line]
-    assert console == []
+    # On a busy machine, the pages of Chromium's own interface log too.
+    assert [line for line in console if "source: chrome://" not in line] == []
     return process.stdout
 
 
