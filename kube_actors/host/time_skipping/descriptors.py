@@ -41,7 +41,7 @@ class _Socket:
         self.process, self.descriptor = process, descriptor
         self.holders: set[int] = set()
         self.connection: tcp.Connection | None = None
-        self.is_settled = False
+        self.is_settled = self.is_listener = self.was_established = False
         self.kind = (-1, -1, -1)
         self.port, self.network = 0, b""
         self.peer: tuple[str, int] | None = None
@@ -81,7 +81,7 @@ class Descriptors:
         self._processes: dict[int, Process] = {}
         self._notable: dict[str, _Socket] = {}
         self._outside: dict[str, str] = {}
-        self._is_stale = False
+        self._is_stale = self._may_be_deferred = False
         self.due_ns = NEVER
 
     def forget(self, process: Process) -> None:
@@ -123,9 +123,20 @@ class Descriptors:
             return next(iter(self._outside.values()))
         connections = [known.connection for known in self._notable.values() if known.connection]
         self.due_ns = min([connection.due_ns for connection in connections], default=NEVER)
-        if any(connection.holds for connection in connections):
+        if any(connection.holds for connection in connections) or self._is_deferred():
             return KERNEL
         return WORKS if self._has_backlog() else self._busy_ring()
+
+    def _is_deferred(self) -> bool:
+        """Check for a connection that its listener accepts only after a timer of the kernel."""
+        if self._may_be_deferred:
+            for name, known in self._sockets.items():
+                if known.is_listener:
+                    with suppress(OSError), closing(self._open(name, known)) as opened:
+                        if tcp.defers_a_connection(opened, known.process.pid):
+                            return True
+            self._may_be_deferred = False
+        return False
 
     def _has_backlog(self) -> bool:
         """Check for packets that a busy kernel has left to a thread of its own to deliver."""
@@ -224,7 +235,11 @@ class Descriptors:
             known.connection = known.connection or tcp.Connection(tcp.Info.of(opened), now_ns)
             known.connection.update(opened, now_ns, is_cut=self._is_cut)
             if (state := known.connection.info.state) == tcp.LISTENING:
-                known.connection, known.is_settled = None, True
+                known.connection, known.is_settled, known.is_listener = None, True, True
+            elif state == tcp.ESTABLISHED and not known.was_established:
+                known.was_established = True
+                # The SYN counts as one byte.
+                self._may_be_deferred |= known.connection.info.acknowledged_bytes <= 1
         if state not in (tcp.ESTABLISHED, tcp.SYN_SENT):
             known.peer = None
         known.network = known.network or _network_of(opened)

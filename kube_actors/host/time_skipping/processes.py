@@ -16,7 +16,7 @@ SECOND: Final = 10**9
 NEVER: Final = 1 << 62
 _FOREVER_NS: Final = 10 * 365 * 86400 * SECOND
 """A longer timeout means "no timeout", as in ``sleep infinity``."""
-_KCMP_VM: Final = 1
+_KCMP_FILE, _KCMP_VM = 0, 1
 _PAIR: Final = struct.Struct("<qq")
 
 
@@ -142,6 +142,11 @@ class Process:
     def has_memory_of(self, other: int) -> bool:
         """Check whether it shares its memory with the process or thread ``other``."""
         return bool(ptrace.libc.syscall(Syscall.KCMP, self.pid, other, _KCMP_VM, 0, 0) == 0)
+
+    def shares_file(self, descriptor: int, other: int, other_descriptor: int) -> bool:
+        """Check whether a descriptor is the same open file as one of the process ``other``."""
+        arguments = (self.pid, other, _KCMP_FILE, descriptor, other_descriptor)
+        return bool(ptrace.libc.syscall(Syscall.KCMP, *arguments) == 0)
 
     def borrow(self, descriptor: int) -> int:
         """Return a duplicate of one of its descriptors. Close it soon: it keeps the file open."""

@@ -9,6 +9,7 @@ class Syscall(IntEnum):
     READ = 0
     WRITE = 1
     OPEN = 2
+    CLOSE = 3
     STAT = 4
     FSTAT = 5
     LSTAT = 6

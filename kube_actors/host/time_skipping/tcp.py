@@ -7,6 +7,7 @@ kernel has done so, and hurries the kernel where a socket option can.
 
 import socket
 import struct
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from kube_actors.host.time_skipping.processes import NEVER, SECOND
@@ -14,7 +15,8 @@ from kube_actors.host.time_skipping.processes import NEVER, SECOND
 ESTABLISHED, SYN_SENT, _CLOSED, LISTENING = 1, 2, 7, 10
 _INFO: Final = struct.Struct("<BxBBB3xI12xI92xQ8xIII80xI")
 _TCP: Final = socket.IPPROTO_TCP
-_INFO_OPTION, _KEEPIDLE, _KEEPINTVL, _USER_TIMEOUT = 11, 4, 5, 18
+_INFO_OPTION, _KEEPIDLE, _KEEPINTVL, _DEFER_ACCEPT, _USER_TIMEOUT = 11, 4, 5, 9, 18
+_SYN_RECEIVED: Final = "03"
 _RETRY_MAX_NS: Final = 120 * SECOND
 _FLIGHT_NS: Final = 10_000_000
 """The time for a packet that a timer sent to arrive, during which no thread runs."""
@@ -61,6 +63,19 @@ class Info(NamedTuple):
     def has_retried(self) -> bool:
         """True if the connection's retransmission timer has expired without an answer."""
         return self.retransmits > 0 or self.backoff > 0
+
+
+def defers_a_connection(listener: socket.SocketType, pid: int) -> bool:
+    """Check whether ``TCP_DEFER_ACCEPT`` keeps a silent client from a listener of ``pid``."""
+    if not listener.getsockopt(_TCP, _DEFER_ACCEPT):
+        return False
+    port = f":{listener.getsockname()[1]:04X}"
+    for table in Path(f"/proc/{pid}/net").glob("tcp*"):
+        for row in table.read_text(encoding="ascii").splitlines():
+            _, local, _, state, *_ = row.split()
+            if state == _SYN_RECEIVED and local.endswith(port):
+                return True
+    return False
 
 
 def next_retry_ns(first_ns: int, retry_ns: int, after_ns: int) -> int:

@@ -20,10 +20,12 @@ from kube_actors.host.time_skipping.processes import (
 from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.waits import (
     ENDLESS,
+    OPENS,
     WORKING,
     Arguments,
     Wait,
     decode,
+    not_understood,
     restarted_call,
     survives_interruption,
 )
@@ -205,6 +207,8 @@ class Thread:
             self._call = restarted_call(read_file(f"{self._directory}/wchan"), arguments)
         self._last = _NO_WAIT
         wait = decode(self.process, self._call, arguments, self._foreign)
+        if self._call in OPENS and b"break_lease" in read_file(f"{self._directory}/wchan"):
+            wait = not_understood(self.process, self._call, " for a lease")
         self._last, self._skipped_ns = _Entered(arguments, wait), self.process.shared.skipped_ns
         self._sleeps = int(field(status, _SLEEPS))
 

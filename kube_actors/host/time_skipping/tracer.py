@@ -18,6 +18,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from kube_actors.host.time_skipping import ptrace
+from kube_actors.host.time_skipping.file_locks import FileLocks
 from kube_actors.host.time_skipping.processes import NEVER, SECOND, SharedClock
 from kube_actors.host.time_skipping.threads import Thread, read_threads
 from kube_actors.host.time_skipping.tree import Tree
@@ -60,6 +61,7 @@ class Tracer:
     def __init__(self, root: int, channel: socket.socket) -> None:
         self._channel, self._clock = channel, SharedClock()
         self._tree = Tree(root, self._clock)
+        self._file_locks = FileLocks(self._tree.processes.values())
         self._jumps = self._stride_ns = 0
         self._holds: Counter[str] = Counter()
         self._held_ns: Counter[str] = Counter()
@@ -159,6 +161,9 @@ class Tracer:
             return max(self._holds) or _ASKED
         if any(t.is_paused for t in tree.threads.get(tree.root.pid, {}).values()):
             return _ASKED
+        locks = [thread.wait.lock for thread in tree.all_threads if thread.wait.lock]
+        if hold := self._file_locks.hold(locks):
+            return hold
         return tree.descriptors.hold(tree.processes.values(), self._clock.now())
 
     def _all_still_sleep(self) -> bool:

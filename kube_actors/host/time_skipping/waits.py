@@ -9,9 +9,11 @@ import errno
 import os
 import socket
 import stat
+import termios
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
+from kube_actors.host.time_skipping.file_locks import LockRequest, lock_request
 from kube_actors.host.time_skipping.processes import NEVER, SECOND, Process
 from kube_actors.host.time_skipping.syscalls import Syscall, syscall_name
 from kube_actors.host.time_skipping.vdso import ELAPSED_CLOCKS, WALL_CLOCKS
@@ -33,14 +35,18 @@ _WRITES: Final = frozenset(
         *(Syscall.SENDTO, Syscall.SENDMSG, Syscall.SENDMMSG, Syscall.CONNECT),
     )
 )
+OPENS: Final = (Syscall.OPEN, Syscall.OPENAT, Syscall.OPENAT2)
 _UNTIMED: Final = frozenset(
     (
-        *(Syscall.OPEN, Syscall.OPENAT, Syscall.OPENAT2),  # of a FIFO
+        *OPENS,  # of a FIFO
         *(Syscall.PAUSE, Syscall.RT_SIGSUSPEND, Syscall.WAIT4, Syscall.WAITID),
         *(Syscall.SEMOP, Syscall.MSGSND, Syscall.MSGRCV),
-        *(Syscall.FCNTL, Syscall.FLOCK, Syscall.SPLICE, Syscall.TEE),
+        *(Syscall.SPLICE, Syscall.TEE),
     )
 )
+_PTY_MASTER: Final = (5, 2)
+"""Its device number. A master reports the settings of its slave, but does not obey them."""
+_MSG_WAITFORONE: Final = 0x10000
 _FUTEX_WAIT, _FUTEX_LOCK_PI, _FUTEX_WAIT_BITSET = 0, 6, 9
 _FUTEX_WAIT_REQUEUE_PI, _FUTEX_LOCK_PI2 = 11, 13
 
@@ -56,6 +62,7 @@ class Wait(NamedTuple):
         left_at: The address at which the kernel reports the time that is left, or 0.
         unit_ns: The unit of that time's fraction.
         hold: If not empty, why the clock must not jump during it.
+        lock: The file lock that it waits for, if any.
     """
 
     due_ns: int = NEVER
@@ -65,10 +72,17 @@ class Wait(NamedTuple):
     left_at: int = 0
     unit_ns: int = 1
     hold: str = ""
+    lock: LockRequest | None = None
 
 
 ENDLESS: Final = Wait()
 WORKING: Final = Wait(hold=WORKS)
+
+
+def not_understood(process: Process, call: int, detail: str = "") -> Wait:
+    """Return a wait that holds the clock, so that the kernel ends it at the right time."""
+    name = syscall_name(call)
+    return Wait(hold=f"{process.name} waits in {name}{detail}, which is not understood")
 
 
 def _milliseconds(process: Process, value: int) -> Wait:
@@ -147,6 +161,42 @@ def _socket_timeout(process: Process, call: int, descriptor: int) -> Wait:
     return Wait(process.after(length_ns), length_ns, result)
 
 
+def _has_read_timer(process: Process, descriptor: int) -> bool:
+    """Check whether a descriptor is a terminal on which ``VTIME`` ends a read."""
+    borrowed = process.borrow(descriptor)
+    try:
+        *_, local_modes, _, _, characters = termios.tcgetattr(borrowed)
+        device = os.fstat(borrowed).st_rdev
+    except termios.error:
+        return False
+    finally:
+        os.close(borrowed)
+    is_master = (os.major(device), os.minor(device)) == _PTY_MASTER
+    return not (is_master or local_modes & termios.ICANON) and characters[termios.VTIME] != 0
+
+
+def _has_timeout(process: Process, call: int, descriptor: int) -> bool:
+    """Check whether the kernel would time out a read or a write of a descriptor."""
+    descriptor &= 0xFFFFFFFF
+    target = os.readlink(f"/proc/{process.pid}/fd/{descriptor}")
+    if target.startswith("socket:"):
+        return _socket_timeout(process, call, descriptor).due_ns != NEVER
+    return call in _READS and target.startswith("/dev/") and _has_read_timer(process, descriptor)
+
+
+def _has_unknown_deadline(process: Process, call: int, arguments: Arguments) -> bool:
+    """Check for a call with several steps, of which only some may be subject to a timeout."""
+    if call == Syscall.SPLICE:
+        ends = ((Syscall.READ, arguments[0]), (Syscall.WRITE, arguments[2]))
+        return any(_has_timeout(process, *end) for end in ends)
+    if call == Syscall.SENDFILE:
+        return _has_timeout(process, Syscall.READ, arguments[1])
+    if call == Syscall.RECVMMSG:  # The kernel checks both timeouts anew at each datagram.
+        awaits_several = arguments[2] & 0xFFFFFFFF > 1 and not arguments[3] & _MSG_WAITFORONE
+        return bool(arguments[4]) or (awaits_several and _has_timeout(process, call, arguments[0]))
+    return False
+
+
 def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[str]) -> Wait:
     path = f"/proc/{process.pid}/fd/{descriptor}"
     target = os.readlink(path)
@@ -159,6 +209,8 @@ def _transfer(process: Process, call: int, descriptor: int, foreign: Collection[
     mode = os.stat(path).st_mode
     if stat.S_ISCHR(mode) and (target in foreign or target == "/dev/tty"):
         return Wait(hold=f"{process.name} waits for the terminal")
+    if stat.S_ISCHR(mode) and call in _READS and _has_read_timer(process, descriptor):
+        return not_understood(process, call, " with a terminal's timeout")
     return ENDLESS if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode) else WORKING
 
 
@@ -185,14 +237,12 @@ def decode(process: Process, call: int, arguments: Arguments, foreign: Collectio
     """
     if call in _TIMED:
         return _TIMED[call](process, arguments)
-    if call == Syscall.RECVMMSG and arguments[4]:  # The kernel checks it at each datagram.
-        return Wait(
-            hold=f"{process.name} waits in recvmmsg with a timeout, which is not understood"
-        )
+    if _has_unknown_deadline(process, call, arguments):
+        return not_understood(process, call, " with a timeout")
+    if call in (Syscall.FLOCK, Syscall.FCNTL):
+        return Wait(lock=lock_request(process, call, arguments))
     if call in _READS or call in _WRITES:
         return _transfer(process, call, arguments[0] & 0xFFFFFFFF, foreign)
     if call < 0:  # a page fault
         return WORKING
-    if call in _UNTIMED:
-        return ENDLESS
-    return Wait(hold=f"{process.name} waits in {syscall_name(call)}, which is not understood")
+    return ENDLESS if call in _UNTIMED else not_understood(process, call)

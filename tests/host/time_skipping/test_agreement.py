@@ -56,3 +56,13 @@ def test_each_wait_ends_as_in_real_time(language, tmp_path, monkeypatch):
     assert {name: units for name, units in lengths.items() if not 0.999 < units < 1.2} == {}
     assert status.skipped_s > count * SKIPPED_UNIT_S / 2
     assert status.notes == []
+
+
+@pytest.mark.system
+def test_no_timeout_overtakes_a_timer_of_the_kernel():
+    words = [sys.executable, "-S", f"{PROGRAMS}/kernel_timers.py.txt"]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as real:
+        lines, _ = skipped(f"subprocess.run({words})")
+        expected = real.communicate()[0].splitlines()
+    assert len(expected) == 12
+    assert lines == expected

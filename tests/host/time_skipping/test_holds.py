@@ -197,3 +197,29 @@ def test_a_drifting_process_waits_and_reads_by_its_own_clock_also_after_exec(rat
     assert own_s == pytest.approx(300, abs=10)
     assert end_s - began_s == pytest.approx(300 / rate, abs=10)
     assert own_end_s == pytest.approx(began_s - 50 + 300, abs=10)
+
+
+def test_waits_with_no_timer_of_the_kernel_behind_them_are_skipped():
+    _, status = skipped("""
+        import pty, termios, tty
+        server = socket.create_server(("127.0.0.1", 0))
+        server.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 3600)
+        client = socket.create_connection(server.getsockname())
+        client.send(b"x")
+        plain = socket.create_server(("127.0.0.1", 0))
+        silent = socket.create_connection(plain.getsockname())
+        (master, timed), (_, untimed) = pty.openpty(), pty.openpty()
+        tty.setraw(untimed), tty.setraw(timed)
+        settings = termios.tcgetattr(timed)
+        settings[6][termios.VTIME] = 1
+        termios.tcsetattr(timed, termios.TCSANOW, settings)
+        for wait, *arguments in [
+            (os.read, master, 1),
+            (os.read, untimed, 1),
+            (os.splice, client.fileno(), os.pipe()[1], 1),
+        ]:
+            threading.Thread(target=wait, args=arguments, daemon=True).start()
+        time.sleep(100)
+    """)
+    assert status.skipped_s > 90
+    assert status.notes == []
