@@ -163,7 +163,7 @@ class Tracer:
             return _ASKED
         locks = [thread.wait.lock for thread in tree.all_threads if thread.wait.lock]
         if hold := self._file_locks.hold(locks):
-            return hold
+            return hold if self._all_still_sleep() else WORKS  # The lock may be free by now.
         return tree.descriptors.hold(tree.processes.values(), self._clock.now())
 
     def _all_still_sleep(self) -> bool:
