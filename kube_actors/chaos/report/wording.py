@@ -390,12 +390,11 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
         yield _UNDECIDED
     jobs = (each.subject for each in verdict.exempted if each.exemption == FAILED_JOB)
     yield from (f"{job} has not succeeded; --expect can require that" for job in jobs)
-    for each in verdict.exempted:
-        if each.exemption == SMALL_CLUSTER:
-            yield (
-                f"the rollout of {each.subject} was not tested to its end: the test cluster has no "
-                "room for its new pod; raise --nodes, or give larger nodes in --config"
-            )
+    for name in (each.subject for each in verdict.exempted if each.exemption == SMALL_CLUSTER):
+        yield (
+            f"the rollout of {name} was not tested to its end: the test cluster has no room for "
+            "its new pod; raise --nodes, or give larger nodes in --config"
+        )
     events = record.objects.get("events", ()) if record.real_nodes else ()
     yield from (event["message"] for event in events if event.get("reason") in CLUSTER_NOTICES)
     yield from (_stall(*stall) for stall in record.stalls[:1])

@@ -29,7 +29,12 @@ def _lasting_copy(path: Path, identity: tuple[int, int] | None) -> Path:
     ``identity`` tells apart the pipes that get the same descriptor one after another.
     """
     content = read_text(path).encode()
-    directory, owner = Path(mkdtemp(prefix="kube-actors-values-")), os.getpid()
-    atexit.register(lambda: os.getpid() == owner and remove_tree(directory))
+    directory = Path(mkdtemp(prefix="kube-actors-values-"))
+    atexit.register(_remove, directory, os.getpid())
     write_private(directory / "values.yaml", content)
     return directory / "values.yaml"
+
+
+def _remove(directory: Path, owner_pid: int) -> None:
+    if os.getpid() == owner_pid:  # A fork that exits must leave the file to its parent.
+        remove_tree(directory)
