@@ -54,7 +54,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
     "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
     "--client": ("The same, by the functions write(value) and read() of a Python file.", _FILE),
-    "--rate": ("Requests a second to each Service [default: 10; real time: 1].", {"type": Limit()}),
+    "--rate": ("Requests a second to each Service [default: 10; real pods: 1].", {"type": Limit()}),
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
     "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
     "--max-drain": ("Fail if a pod holds up a drain for longer.", _LIMIT),

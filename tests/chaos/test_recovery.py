@@ -3,7 +3,7 @@
 import anyio
 import pytest
 
-from kube_actors import chaos, faults
+from kube_actors import NodeSpec, chaos, faults
 from tests.chaos.test_verdict import PROBE, app, plan_of
 
 ROLLOUT = faults.RolloutRestart("deployment/default/web")
@@ -34,6 +34,18 @@ def test_a_rollout_that_only_lacks_a_node_says_so_and_passes():
     result = chaos.run_once(plan_of(app("web", 2, container=large), ROLLOUT), 0)
     assert (result.violation, exemptions(result)) == (None, {"small-cluster"})
     assert any("raise --nodes" in warning for warning in result.warnings)
+
+
+@pytest.mark.parametrize(
+    ("label", "failure"), [("kubernetes.io/hostname", "recovery"), ("pool", None)]
+)
+def test_a_further_node_helps_a_pool_but_not_a_pod_that_names_its_node(label, failure):
+    port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
+    manifests = app("web", container=port, pod={"nodeSelector": {label: "first"}})
+    nodes = [NodeSpec("simulated", "first", {"pool": "first"}), NodeSpec("simulated", "second")]
+    result = chaos.run_once(plan_of(manifests, ROLLOUT, cluster={"nodes": nodes}), 0)
+    assert result.unfinished == [*ROLLOUT.targets]
+    assert (result.violation and result.violation.invariant) == failure
 
 
 def test_a_slow_rollout_may_outlast_recover_while_it_makes_progress():

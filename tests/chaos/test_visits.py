@@ -8,7 +8,7 @@ from os import urandom
 import pytest
 
 from kube_actors.apiserver.auth import create_authority
-from kube_actors.chaos.plan import Page, declared_scheme, pages_of
+from kube_actors.chaos.plan import Page, declared_scheme, pages_of, public_host
 from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module
 
@@ -40,6 +40,17 @@ def test_a_port_gets_the_root_and_its_own_probes_under_their_host_name():
     assert pages_of(POD, 9090) == [Page("/"), Page("/live")]
     schemes = [declared_scheme(POD, port) for port in (8443, 9090, 6379, 8080)]
     assert schemes == ["HTTPS", "HTTP", "", None]
+
+
+def test_the_root_is_asked_for_under_the_host_name_of_its_ingress():
+    def rule(host, service):
+        return {"host": host, "http": {"paths": [{"backend": {"service": {"name": service}}}]}}
+
+    rules = [rule("api.example", "api"), rule("", "web"), rule("*.shop.example", "web")]
+    objects = {"ingresses": [{"metadata": {"namespace": "shop"}, "spec": {"rules": rules}}]}
+    assert public_host("service/default/web", objects) == ""
+    host = public_host("service/shop/web", objects)
+    assert pages_of(POD, 9090, host)[0] == Page("/", (("Host", "www.shop.example"),))
 
 
 DATABASE = """
@@ -124,10 +135,12 @@ def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
         "load: web got HTTP GET /\n",
         "load: secure got HTTPS GET /\n",
         "load: api got HTTP GET / (status 502 before any fault too)",
+        "warning: api gave only errors before any fault",
         "load: db got only bare connections",
     ):
         assert expected in output, output
     assert "api is" not in output
+    assert output.count("gave only errors") == 1
 
 
 @pytest.mark.system("nft")

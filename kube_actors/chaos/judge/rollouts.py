@@ -6,7 +6,7 @@ from typing import Final
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import SMALL_CLUSTER
 from kube_actors.chaos.judge.findings import Observations, RunFinding, StuckRollout
-from kube_actors.chaos.plan import READY, UNSCHEDULABLE, PodState
+from kube_actors.chaos.plan import HOSTNAME, READY, UNSCHEDULABLE, PodState
 from kube_actors.chaos.record import Record
 
 _NEEDS_LARGER_NODE: Final = re.compile(r"Insufficient |Too many pods")
@@ -25,7 +25,8 @@ def judge_rollouts(record: Record) -> Observations:
             continue  # That finding is about the same pods.
         timeline = record.pods.get(name)
         waiting = [pod for pod in timeline[-1][1] if pod.state != READY] if timeline else []
-        others = [pod for pod in waiting if not _lacks_only_room(name, pod)]
+        can_move = not (name.startswith("daemonset/") or _names_its_node(name, record))
+        others = [pod for pod in waiting if not _lacks_only_room(pod, can_move=can_move)]
         if waiting and not others:
             found.append(Exempted(SMALL_CLUSTER, name))
         else:
@@ -34,9 +35,24 @@ def judge_rollouts(record: Record) -> Observations:
     return found
 
 
-def _lacks_only_room(workload: str, pod: PodState) -> bool:
+def _names_its_node(name: str, record: Record) -> bool:
+    """Check whether a workload selects nodes by their names, so that no further node would fit."""
+    workload = record.application.workloads.get(name)
+    spec = workload.template["spec"] if workload else {}
+    affinity = spec.get("affinity", {}).get("nodeAffinity", {})
+    required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution", {})
+    rules = [
+        rule
+        for term in required.get("nodeSelectorTerms", ())
+        for rule in (*term.get("matchExpressions", ()), *term.get("matchFields", ()))
+    ]
+    keys = {*spec.get("nodeSelector", ()), *(r["key"] for r in rules if r["operator"] == "In")}
+    return not keys.isdisjoint((HOSTNAME, "metadata.name"))
+
+
+def _lacks_only_room(pod: PodState, *, can_move: bool) -> bool:
     if pod.state != UNSCHEDULABLE:
         return False
-    can_move = not workload.startswith("daemonset/") and not _TIED_TO_NODE.search(pod.message)
+    can_move = can_move and not _TIED_TO_NODE.search(pod.message)
     needs_further_node = can_move and _NEEDS_FURTHER_NODE.search(pod.message)
     return bool(needs_further_node or _NEEDS_LARGER_NODE.search(pod.message))

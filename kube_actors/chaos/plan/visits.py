@@ -7,6 +7,7 @@ from urllib.parse import quote
 from attrs import frozen
 
 from kube_actors.api import Object, containers_of
+from kube_actors.chaos.plan.application import Objects
 
 _OTHER_PROTOCOLS: Final = frozenset(
     {22, 25, 53, 1433, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11211, 26379, 27017}
@@ -16,15 +17,15 @@ _PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
 
 
 class Page(NamedTuple):
-    """An HTTP GET. ``usual_errors`` has the server errors that the healthy application gave."""
+    """An HTTP GET. ``usual_statuses`` has the statuses that it got before the faults."""
 
     path: str
     headers: tuple[tuple[str, str], ...] = ()
-    usual_errors: frozenset[int] = frozenset()
+    usual_statuses: frozenset[int] = frozenset()
 
     def accepts(self, status: int) -> bool:
         """Check whether a response with this status counts as a success."""
-        return status < 500 or status in self.usual_errors
+        return status < 500 or status in self.usual_statuses
 
 
 @frozen
@@ -35,17 +36,35 @@ class Visit:
     uses_tls: bool = False
 
 
-def pages_of(pod: Object, port: int) -> list[Page]:
-    """Return the page ``/``, and the pages that a pod's HTTP probes get from this port."""
+def public_host(service: str, objects: Objects) -> str:
+    """Return a host name under which an Ingress leads to a Service, or ""."""
+    for ingress in objects.get("ingresses", ()):
+        for rule in ingress["spec"].get("rules") or ():
+            backends = (path["backend"] for path in rule.get("http", {}).get("paths", ()))
+            names = (backend.get("service", {}).get("name") for backend in backends)
+            targets = {f"service/{ingress['metadata']['namespace']}/{name}" for name in names}
+            if service in targets and rule.get("host"):
+                return str(rule["host"]).replace("*", "www")
+    return ""
+
+
+def pages_of(pod: Object, port: int, host: str = "") -> list[Page]:
+    """Return the page ``/``, and the pages that a pod's HTTP probes get from this port.
+
+    ``host`` is the site's public name, if it is known.
+    """
     probed: dict[str, Page] = {}
     for action in _http_probes(pod, port):
         path = "/" + quote(action.get("path", "").removeprefix("/"), safe="/?&=%:@+,;")
         pairs = ((each["name"], each["value"]) for each in action.get("httpHeaders") or ())
-        headers = tuple(pair for pair in pairs if "".join(pair).isprintable())
-        probed.setdefault(path, Page(path, headers))
+        printable = tuple(pair for pair in pairs if "".join(pair).isprintable())
+        probed.setdefault(path, Page(path, printable))
     # A site that accepts only its public name has that name in its probes.
     hosts = [pair for page in probed.values() for pair in page.headers if pair[0].lower() == "host"]
-    return list(({"/": Page("/", tuple(hosts[:1]))} | probed).values())
+    hosts += [("Host", host)] if host else []
+    root = probed.pop("/", Page("/"))
+    headers = dict([*hosts[:1], *root.headers])
+    return [Page("/", tuple(headers.items())), *probed.values()]
 
 
 def declared_scheme(pod: Object, port: int) -> str | None:

@@ -203,7 +203,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
     """Say what the load sent to each Service that runs a program, and what that cannot show."""
 
     def describe(page: Page) -> str:
-        errors = " or ".join(map(str, sorted(page.usual_errors)))
+        errors = " or ".join(str(each) for each in sorted(page.usual_statuses) if each >= 400)
         return f"{page.path} (status {errors} before any fault too)" if errors else page.path
 
     visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
@@ -213,6 +213,11 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if visit.pages:
             scheme = "HTTPS" if visit.uses_tls else "HTTP"
             yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
+            if min(status for page in visit.pages for status in page.usual_statuses) >= 400:
+                yield (
+                    f"warning: {service} gave only errors before any fault, so its row proves "
+                    "little; correct it, or name a page that works with --probe"
+                )
         else:
             bare.append(service)
     if bare:

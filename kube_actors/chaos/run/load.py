@@ -21,6 +21,7 @@ from kube_actors.chaos.plan import (
     is_node_local,
     name_of,
     pods_by_workload,
+    public_host,
     slices_by_service,
     state_of,
 )
@@ -187,7 +188,10 @@ class Load:
         self._remember(objects)
         backends = self._target(name, None, app, objects).backends
         pods = {each: self._pods[each.uid] for each in backends if each.kind != SCRIPTED}
-        return await Visitor(self._dialer, name).explore(pods, patience_s) if pods else None
+        if not pods:
+            return None
+        visitor = Visitor(self._dialer, name)
+        return await visitor.explore(pods, public_host(name, objects), patience_s)
 
     def aim(
         self,

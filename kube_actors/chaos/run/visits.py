@@ -29,14 +29,17 @@ class Visitor:
     async def visit(self, backend: Backend, visit: Visit, is_stopping: Callable[[], bool]) -> str:
         """Get each page in turn, and return why the first of them failed, or ""."""
         for page in visit.pages:
-            reason, _ = await self._get(backend, page, visit.uses_tls, page.accepts)
+            reason, status = await self._get(backend, page, visit.uses_tls, page.accepts)
             # A pod that is being deleted may fail its probes on purpose while it still serves.
             if reason and (page is visit.pages[0] or not is_stopping()):
-                return reason
+                return f"{reason} for {page.path}" if status and page.path != "/" else reason
         return ""
 
-    async def explore(self, pods: Mapping[Backend, Object], patience_s: float) -> Visit:
-        """Return the visit that the healthy pods answer. Only real pods get HTTP requests."""
+    async def explore(self, pods: Mapping[Backend, Object], host: str, patience_s: float) -> Visit:
+        """Return the visit that the healthy pods answer. Only real pods get HTTP requests.
+
+        ``host`` is the Service's public name, or "".
+        """
         backends = [
             backend
             for backend in pods
@@ -55,7 +58,7 @@ class Visitor:
         deadline = anyio.current_time() + min(_WARM_UP_S, patience_s)
         pages = [
             await self._calibrate(page, backends, uses_tls, deadline)
-            for page in pages_of(pod, port)
+            for page in pages_of(pod, port, host)
         ]
         return Visit(tuple(filter(None, pages)), uses_tls)
 
@@ -71,13 +74,14 @@ class Visitor:
     async def _calibrate(
         self, page: Page, backends: list[Backend], uses_tls: bool, deadline: float
     ) -> Page | None:
-        """Return the page with the server errors that persist; None if some pod never answers."""
+        """Return the page with the statuses that persist; None if some pod never answers."""
         while True:
             responses = [await self._get(backend, page, uses_tls) for backend in backends]
-            errors = frozenset(status for _, status in responses if not page.accepts(status))
+            statuses = frozenset(status for _, status in responses)
+            errors = {status for status in statuses if not page.accepts(status)}
             has_answered = not any(reason for reason, _ in responses)
             if (has_answered and errors <= {_NOT_IMPLEMENTED}) or anyio.current_time() >= deadline:
-                return page._replace(usual_errors=errors) if has_answered else None
+                return page._replace(usual_statuses=statuses) if has_answered else None
             await anyio.sleep(_PERIOD_S)
 
     async def _get(
