@@ -68,6 +68,10 @@ class StatusError(Exception):
     def __str__(self) -> str:
         return self.message
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling an exception assigns its attributes, which a frozen class forbids.
+        return _unpickle, (type(self), self.args, vars(self))
+
     def status(self) -> dict[str, Any]:
         """Return the ``Status`` body."""
         metadata = {"continue": self.token} if self.token else {}
@@ -95,6 +99,12 @@ class StatusError(Exception):
             Cause(each.get("reason", ""), each.get("field", ""), each.get("message", ""))
             for each in found
         ]
+
+
+def _unpickle(kind: type[StatusError], args: tuple[Any, ...], state: dict[str, Any]) -> StatusError:
+    error = kind.__new__(kind, *args)
+    vars(error).update(state)
+    return error
 
 
 def from_status(body: Any, code: int = 500) -> StatusError:

@@ -123,9 +123,16 @@ class _Run:
             await prepare_for_tests(cluster)
             await options.apply_manifests(cluster, partial(echo, err=True))
             environment = _environment(cluster, named, kubeconfig)
+            written = _content(kubeconfig)
             await self._execute(
                 environment, cluster.wiring.fabric if options["pod_access"] else None
             )
+            if named and _content(kubeconfig) != written:
+                echo(
+                    f"kube-actors: the command changed a temporary kubeconfig; those changes are "
+                    f"not in {named}, which it can name with kubectl's --kubeconfig",
+                    err=True,
+                )
             forward, self._forward = self._forward, None  # A signal ends the wait.
             await wait_for_store(cluster)
             self._forward = forward
@@ -188,6 +195,12 @@ def _environment(cluster: Cluster, named: Path | None, temporary: Path) -> dict[
     except ValueError as error:
         advice = "set $TMPDIR to another directory"
         raise click.ClickException(f"the command was not started: {error}; {advice}") from None
+
+
+def _content(path: Path) -> bytes:
+    with suppress(OSError):
+        return path.read_bytes()
+    return b""
 
 
 def _inheritable_descriptors() -> list[int]:

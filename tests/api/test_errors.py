@@ -1,8 +1,11 @@
+import pickle
+
 import pytest
 
 from kube_actors.api import StatusError, errors, from_status
 from kube_actors.api.causes import Cause
 from kube_actors.api.errors import Resource
+from kube_actors.api.manifest import parse_manifest
 
 PODS = Resource("", "pods", "Pod")
 DEPLOYMENTS = Resource("apps", "deployments", "Deployment")
@@ -142,3 +145,12 @@ def test_an_answer_without_a_status_still_becomes_an_error() -> None:
         'an error on the server ("boom") has prevented the request from succeeding'
     )
     assert from_status(None, 418).reason == "Unknown"
+
+
+def test_an_error_survives_the_way_from_a_worker_process():
+    with pytest.raises(StatusError) as malformed:
+        parse_manifest(b"a: [")
+    for error in (StatusError(422, "Invalid", "bad port", {"name": "web"}), malformed.value):
+        copy = pickle.loads(pickle.dumps(error))
+        copy.add_note("in a worker process")
+        assert (type(copy), copy.status()) == (type(error), error.status())

@@ -139,6 +139,19 @@ def test_a_list_of_files_is_not_taken_for_one_file(work, names, monkeypatch):
     assert os.listdir() == ["work"]
 
 
+def test_absolute_paths_are_a_list_even_if_no_file_exists(work):
+    with pytest.raises(OutputError, match="list of kubeconfig files"):
+        write_kubeconfig(type(work)(listing(work.with_name("a"), work.with_name("b"))), ours("a"))
+
+
+@pytest.mark.system("kubectl")
+def test_run_says_that_changes_to_its_temporary_kubeconfig_are_not_kept(work):
+    for verb, is_changed in ((["view"], False), (["set-credentials", "ann", "--token=a"], True)):
+        words = ["--runtime=simulated", "--nodes=0", "--kubeconfig=work", "--", KUBECTL, "config"]
+        done = kube_actors("run", *words, *verb, cwd=work.parent)
+        assert (done.returncode, "are not in work" in done.stderr) == (0, is_changed), done.stderr
+
+
 def test_a_command_gets_no_environment_that_leads_elsewhere(work, monkeypatch):
     monkeypatch.setenv("KUBE_CONFIG_PATH", str(work))
     path = write_kubeconfig(work.with_name("new"), cluster := ours("a"))

@@ -18,7 +18,9 @@ def reject_list(path: Path) -> None:
     if len(names) == 1:
         return
     is_variable = path == Path(os.environ.get("KUBECONFIG", ""))
-    if is_variable or any(os.path.isfile(os.path.expanduser(name)) for name in names):
+    has_file = any(os.path.isfile(os.path.expanduser(name)) for name in names)
+    has_second_root = any(name.startswith(("/", "~/")) for name in names[1:])
+    if is_variable or has_file or has_second_root:
         first = next(filter(None, names), "kubeconfig")
         problem = f"this is a list of kubeconfig files; name a single file, such as {first}"
         raise OutputError(errno.EINVAL, problem, str(path))
