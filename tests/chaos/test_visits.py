@@ -47,7 +47,9 @@ def test_the_root_is_asked_for_under_the_host_name_of_its_ingress():
         return {"host": host, "http": {"paths": [{"backend": {"service": {"name": service}}}]}}
 
     rules = [rule("api.example", "api"), rule("", "web"), rule("*.shop.example", "web")]
-    objects = {"ingresses": [{"metadata": {"namespace": "shop"}, "spec": {"rules": rules}}]}
+    ingress = {"apiVersion": "networking.k8s.io/v1", "metadata": {"namespace": "shop"}}
+    custom = {"apiVersion": "example.com/v1", "spec": {"rules": [{"http": {"paths": [{}]}}]}}
+    objects = {"ingresses": [custom, ingress | {"spec": {"rules": rules}}]}
     assert public_host("service/default/web", objects) == ""
     host = public_host("service/shop/web", objects)
     assert pages_of(POD, 9090, host)[0] == Page("/", (("Host", "www.shop.example"),))

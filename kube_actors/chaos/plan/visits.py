@@ -39,7 +39,9 @@ class Visit:
 def public_host(service: str, objects: Objects) -> str:
     """Return a host name under which an Ingress leads to a Service, or ""."""
     for ingress in objects.get("ingresses", ()):
-        for rule in ingress["spec"].get("rules") or ():
+        if ingress["apiVersion"] != "networking.k8s.io/v1":
+            continue  # A custom resource, such as Knative's, has the same plural.
+        for rule in ingress.get("spec", {}).get("rules") or ():
             backends = (path["backend"] for path in rule.get("http", {}).get("paths", ()))
             names = (backend.get("service", {}).get("name") for backend in backends)
             targets = {f"service/{ingress['metadata']['namespace']}/{name}" for name in names}
