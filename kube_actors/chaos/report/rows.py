@@ -1,5 +1,6 @@
 """A campaign's verdict: each Service's worst weaknesses, and whether the remedies help. Pure."""
 
+import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, get_args
 
@@ -26,12 +27,22 @@ class Row:
     helps: bool | None = None
     after: str = ""
 
+    @property
+    def advice(self) -> str:
+        """The remedy as it is shown: as Helm values if there are any, and marked if untried."""
+        remedy = self.weakness.remedy
+        text = remedy.text
+        if remedy.values:
+            text = shlex.join(word for value in remedy.values for word in ("--set", value))
+        return f"{text} (untried)" if text and self.helps is None else text
+
     def to_data(self) -> dict[str, Any]:
         """Return the row as JSON data."""
         remedy = self.weakness.remedy
         more = {"remedy": remedy.text, "patch": remedy.patch, "run": self.result.name}
+        more |= {"values": list(remedy.values), "tried": self.helps is not None}
         data = self.weakness._asdict()
-        del data["signals"], data["gist"]
+        del data["signals"], data["gist"], data["is_single_replica"]
         return data | more | {"helps": self.helps, "after": self.after}
 
 

@@ -11,7 +11,7 @@ from kube_actors.api import StatusError
 from kube_actors.campaign import Budget, Round, StatefulPool, run_rounds
 from kube_actors.campaign.runner import Forks
 from kube_actors.chaos.plan import Experiment, Plan, patched, sweep
-from kube_actors.chaos.report import Remedy, Result, Row, as_written, compared, patches_of
+from kube_actors.chaos.report import Result, Row, as_written, compared, patches_of
 from kube_actors.chaos.search.moves import MOVED, kills_after_moves, more_rollouts, moves_pods
 from kube_actors.chaos.search.seeds import conclude, new_run, repeated, run_seed
 from kube_actors.chaos.search.series import serve_series
@@ -123,8 +123,8 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
         ]
 
     def judge(row: Row) -> Row:
-        text, patch = row.weakness.remedy
-        remedy = Remedy(text, patch and as_written(patch, manifests))
+        remedy = row.weakness.remedy
+        remedy = remedy._replace(patch=remedy.patch and as_written(remedy.patch, manifests))
         row = evolve(row, weakness=row.weakness._replace(remedy=remedy))
         key = (row.result.group, row.result.seed)
         return compared(row, [run for run in reruns if (run.group, run.seed) == key])

@@ -47,6 +47,7 @@ class Weakness(NamedTuple):
 
     ``signals`` identifies the cluster's reports that ``cause`` quotes, if one fault led to them.
     ``gist`` is a ``cause`` that counts requests, without those counts.
+    ``log_lines`` has the decisive lines of the pods' logs, as (container, line).
     """
 
     subject: str
@@ -58,6 +59,8 @@ class Weakness(NamedTuple):
     failed: int = 0
     signals: tuple[str, ...] = ()
     gist: str = ""
+    is_single_replica: bool = False
+    log_lines: tuple[tuple[str, str], ...] = ()
 
 
 def diagnose(result: Result) -> Iterator[Weakness]:
@@ -136,8 +139,9 @@ def _of_requests(result: Result, subject: str) -> Weakness:
             rejects = f"; meanwhile its webhook {name} rejects requests (failurePolicy: Fail)"
             text, gist = text + rejects, gist + rejects
     keys = tuple(found.key for found in incident.obstacles if is_sole)
+    is_single = text.startswith("1 replica") and not incident.obstacles
     return Weakness(
-        subject, kind, under, text, remedy, traffic.outage_s, traffic.failed, keys, gist
+        subject, kind, under, text, remedy, traffic.outage_s, traffic.failed, keys, gist, is_single
     )
 
 

@@ -35,10 +35,14 @@ _PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
 
 
 class Remedy(NamedTuple):
-    """Advice, with the patch that carries it out if there is one."""
+    """Advice, with the patch that carries it out if there is one.
+
+    ``values`` has the arguments of Helm's ``--set`` that have the same effect as the patch.
+    """
 
     text: str = ""
     patch: Object | None = None
+    values: tuple[str, ...] = ()
 
     @property
     def adds_replica(self) -> bool:
