@@ -35,8 +35,8 @@ SMOKE_FLAGS = [
     "--time=1s",
 ]
 BUGS = {
-    "unlogged tables": re.compile(r"pod/default/postgres.*: FAILED\n.*lost-writes", re.DOTALL),
-    "early acknowledgement": re.compile(r"pod/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
+    "unlogged tables": re.compile(r"/default/postgres.*: FAILED\n.*lost-writes", re.DOTALL),
+    "early acknowledgement": re.compile(r"/default/worker.*: FAILED\n.*lost-writes", re.DOTALL),
     "repeated insert": re.compile(r": FAILED\n.*applied twice", re.DOTALL),
 }
 # Orphans then stay in the command's tree.

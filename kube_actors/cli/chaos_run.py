@@ -1,13 +1,9 @@
 """``kube-actors chaos run``: the user's manifests under load and faults, and a verdict."""
 
-import shlex
-import shutil
 import sys
-import textwrap
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator
 from contextlib import closing, suppress
 from functools import partial
-from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,25 +14,22 @@ from kube_actors.cli.chaos_plan import (
     NeedsRealPods,
     choose_pods,
     plan_options,
-    plan_words,
     read_plan,
     require_simulated,
 )
-from kube_actors.cli.output import echo, echo_report, is_terminal
+from kube_actors.cli.next_commands import Commands
+from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import is_given
 from kube_actors.cli.progress import ProgressBar
 from kube_actors.cli.sections import SectionedCommand
+from kube_actors.cli.verdict_output import print_verdict
 
 if TYPE_CHECKING:
     from kube_actors.chaos import Plan, Result, Row
-    from kube_actors.faults import Schedule
 
-_LOG_COLUMNS = 180
-_COLUMN_MIN = 12
 _WHOLE_LOGS_MAX = 200
 """After this many runs, one that passed keeps only the last lines of its logs."""
 _LOG_LINES = 100
-_LIMIT_FLAGS = ("--always", "--max-outage", "--max-errors", "--max-drain")
 _PLAIN_NAMES = {"-", "base", "chart", "deploy", "helm", "k8s", "kubernetes", "manifests"}
 
 
@@ -97,8 +90,10 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
     from kube_actors.api import StatusError, UnknownKind
     from kube_actors.chaos import BrokenClient
 
-    test = _Test(campaign, options)
+    commands = click.get_current_context().with_resource(closing(Commands(campaign, options)))
+    test = _Test(campaign, options, commands)
     try:
+        commands.copy_piped_input()
         plan = evolve(read_plan(options, campaign.faults), repeats=options["repeats"])
         with campaign.until_interrupt():
             test.run(plan)
@@ -108,32 +103,44 @@ def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
         test.error = str(error)
         first, *more = test.error.splitlines()
         echo(*more, err=True)  # An error's message is printed as one line.
-        raise SetUpError(first.removesuffix(":") + " (see above)" * bool(more)) from None
+        summary = first.removesuffix(":")
+        raise SetUpError(f"{summary} (see above)" if more else summary) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
-        test.error = str(error)
+        test.error = commands.with_given_paths(str(error))
         raise click.UsageError(test.error) from None
     finally:
-        test.write_report()
-    sys.exit(0 if test.conclude() else 1)
+        page = test.write_report()
+        if page and test.error:
+            echo(f"report: {page}")
+    print_verdict(campaign, commands, test.results, test.rows, page, is_complete=test.is_complete)
+    sys.exit(1 if any(result.violation for result in test.results) else 0)
 
 
 class _Test:
-    """Makes the runs of one command, and prints them."""
+    """Makes the runs of one command."""
 
-    def __init__(self, campaign: CampaignOptions, options: dict[str, Any]) -> None:
-        self._campaign, self._options = campaign, options
+    def __init__(
+        self, campaign: CampaignOptions, options: dict[str, Any], commands: Commands
+    ) -> None:
+        from kube_actors.chaos import RunLog
+
+        self._campaign, self._options, self._commands = campaign, options, commands
+        self._name = ", ".join(dict.fromkeys(map(_name_of, options["filename"])))
+        self._log = RunLog()
         self.results: list[Result] = []
-        self.replays: dict[str, str] = {}
         self.rows: list[Row] | None = None
         self.error = ""
-        self._is_complete = self._is_out_of_time = False
+        self.is_complete = self._is_out_of_time = False
 
     def run(self, plan: "Plan") -> None:
+        from kube_actors.chaos import RunLog
+
         try:
             self._run(plan)
         except NeedsRealPods as need:
             echo("starting again with real pods", err=True)
-            self.results, self.replays = [], {}
+            self.results, self._log = [], RunLog()
+            self._commands.replays.clear()
             self._run(choose_pods(plan, self._options, str(need)))
 
     def _run(self, plan: "Plan") -> None:
@@ -185,7 +192,7 @@ class _Test:
         if not is_broken:
             self.results[0].warnings += chaos.unused_faults(plan.faults, self.results)
         self.rows = chaos.worst_rows(self.results)
-        self._is_complete = not (is_cut or campaign.interrupted)
+        self.is_complete = not (is_cut or campaign.interrupted)
         self._is_out_of_time = bool(is_cut) and not campaign.interrupted
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
         if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
@@ -198,9 +205,10 @@ class _Test:
 
         wanted = (run for run in self.results if plan.repeats or not self._campaign.expired())
         for result in chaos.confirm(plan, wanted):
-            echo(f"{result.name}: {result.recurrence}, alone on a new application")
+            echo(f"{chaos.run_title(result)}: {result.recurrence}, alone on a new application")
             if result.series and not result.recurrences:
-                replay = self.replays[result.name] = self._replay(result, result.series)
+                number = next(index for index, each in enumerate(self.results) if each is result)
+                replay = self._commands.replay(result, number, result.series)
                 echo(f"replay with the faults before it: {replay}")
 
     def _wants_sweep(self, plan: "Plan") -> bool:
@@ -235,11 +243,13 @@ class _Test:
             raise
 
     def _add(self, result: "Result") -> None:
+        from kube_actors.chaos import run_title
+
         require_simulated(result, self._options)
         if result.set_up_error:
             first, newline, rest = result.set_up_error.partition("\n")
             raise SetUpError(
-                f"{first} (a set-up error, in the run of {result.name}){newline}{rest}"
+                f"{first} (a set-up error, in the run of {run_title(result)}){newline}{rest}"
             )
         if len(self.results) >= _WHOLE_LOGS_MAX and not result.violation:
             del result.pod_logs[:-_LOG_LINES]
@@ -247,116 +257,37 @@ class _Test:
         self._print(result)
 
     def _print(self, result: "Result") -> None:
-        from kube_actors.chaos import finding_of, outages, run_notes
+        """Print the run that was added last."""
+        replay = ""
+        if result.violation:
+            replay = self._commands.replay(result, len(self.results) - 1, result.schedule)
+        echo(*self._log.lines(result, replay))
 
-        found, count = result.violation, len(result.injected)
-        extent = f" after {count} fault{'s' * (count != 1)} in {result.end_s:.0f} s"
-        verdict = "FAILED" if found else "recovered" if result.group and count else "passed"
-        echo(f"{result.name}: {verdict}{'' if result.group else extent}")
-        echo(*(f"  {text}" for text in run_notes(result)))
-        if found:
-            replay = self.replays[result.name] = self._replay(result, result.schedule)
-            echo_report(found)
-            echo(*finding_of(result, replay).details, f"replay: {replay}")
-        if down := outages(result):
-            echo(f"  down: {', '.join(down)}")
-
-    def _replay(self, result: "Result", schedule: "Schedule") -> str:
-        """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
-        from kube_actors.serialization import output_kinds, write_attachment
-
-        # They did not apply to such a run, and would fail its replay for another reason.
-        is_of_data = result.violation is not None and not result.violation.invariant.startswith(
-            "max-"
-        )
-        unused = (
-            _LIMIT_FLAGS
-            if result.is_preparation or (schedule is result.series and is_of_data)
-            else ()
-        )
-        words = ["kube-actors", "chaos", "run", *plan_words(self._options, unused)]
-        words += ["--seed", str(result.seed), "--no-shrink", "--no-remedies"]
-        text = schedule.to_text()
-        if self._campaign.report is None:
-            line = text.replace("\n", "")
-            return f"echo {shlex.quote(line)} | {shlex.join(words)} --schedule -"
-        number = next(index for index, each in enumerate(self.results) if each is result)
-        stem = f"sweep-{number}" if result.group else f"seed-{result.seed}"
-        stem += "-series" * (schedule is result.series)
-        path = write_attachment(self._campaign.report / f"{stem}.json", text, output_kinds.SCHEDULE)
-        return shlex.join([*words, "--schedule", str(path)])
-
-    def write_report(self) -> None:
-        """Write the report of the runs so far, if one is wanted."""
+    def write_report(self) -> Path | None:
+        """Write the report of the runs so far, if one is wanted, and return its page."""
         from kube_actors import chaos
 
         if (directory := self._campaign.report) is None:
-            return
+            return None
         # An earlier command's pass must not stand as the result of this one.
         is_outdated = self.error and (directory / "junit.xml").is_file()
         if not (self.results or self._campaign.interrupted or is_outdated):
-            return
+            return None
         with suppress(*() if self.results else (OSError,)):
-            name = ", ".join(dict.fromkeys(map(_name_of, self._options["filename"])))
-            page = chaos.write_report(
+            return chaos.write_report(
                 self.results,
-                self.replays,
+                self._commands.replays,
                 directory,
                 self.rows,
-                name=name,
-                is_complete=self._is_complete,
+                name=self._name,
+                is_complete=self.is_complete,
                 is_out_of_time=self._is_out_of_time,
                 error=self.error,
             )
-            echo(f"report: {page}")
-
-    def conclude(self) -> bool:
-        """Print the verdict, and return whether every run passed."""
-        from kube_actors import chaos
-        from kube_actors.campaign import describe_exemptions, exemptions_to_data
-
-        results, rows = self.results, self.rows or chaos.worst_rows(self.results)
-        headline, _ = chaos.headline(results, rows, is_complete=self._is_complete)
-        echo("", f"verdict: {headline}")
-        if rows:
-            width = shutil.get_terminal_size().columns if is_terminal() else _LOG_COLUMNS
-            echo("", *_aligned([chaos.HEAD, *chaos.table(rows)], width), "")
-        echo(*(remarks := chaos.remarks(results, rows)))
-        exempted = chaos.exemptions_of(results)
-        echo(*filter(None, [describe_exemptions(exempted)]))
-        for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
-            if runs := [result for result in results if bool(result.group) == is_sweep]:
-                passed = [run for run in runs if not run.violation]
-                down = sum(bool(chaos.outages(run)) for run in passed)
-                more = f", {down} of them with an outage" * bool(down)
-                echo(f"{len(passed)} of {len(runs)} {noun} passed{more}")
-        found = [chaos.finding_of(run, self.replays[run.name]) for run in results if run.violation]
-        self._campaign.finish(
-            chaos.total_evidence(results),
-            found,
-            passed=not found,
-            runs=len(results),
-            verdict=[row.to_data() for row in rows],
-            remarks=remarks,
-            exemptions=exemptions_to_data(exempted),
-            headline=headline,
-            unmeasured={k: text for run in results for k, text in run.unmeasured.items()},
-        )
-        return not found
+        return None
 
 
 def _name_of(path: Path) -> str:
     """Name an application after its file or directory, or their parent if that says more."""
     names = [Path(part).stem for part in path.absolute().parts if part != ".."]
     return next((name for name in reversed(names) if name not in _PLAIN_NAMES), "")
-
-
-def _aligned(rows: Sequence[Sequence[str]], width: int) -> Iterator[str]:
-    """Lay out a table, and wrap the cells of its widest columns until it fits."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    while sum(widths) + 2 * len(widths) > width and max(widths) > _COLUMN_MIN:
-        widths[widths.index(max(widths))] -= 1
-    for row in rows:
-        cells = (textwrap.wrap(cell, size) for cell, size in zip(row, widths, strict=True))
-        for parts in zip_longest(*cells, fillvalue=""):
-            yield "  ".join(map(str.ljust, parts, widths)).rstrip()

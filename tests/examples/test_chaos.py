@@ -14,9 +14,9 @@ FOLDER = Path(__file__).parents[2] / "examples" / "chaos"
 LINES = (FOLDER / "README.md").read_text("utf-8").splitlines()
 COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.startswith("kube-")}
 OUTPUT = {
-    "zone-outage": "zone a 2 replicas in one zone; tolerates 300 s spread over zones no outage",
-    "drain-budget": "no disruption (web, minAvailable: 2 of 2) maxUnavailable: 1 it finishes",
-    "rollout": "went to a stopped pod, if it exits at SIGTERM add a preStop sleep none fail",
+    "zone-outage": "in one zone; tolerates 300 s remedy: spread over zones; with it: no outage",
+    "drain-budget": "minAvailable: 2 of 2) remedy: maxUnavailable: 1; with it: it finishes",
+    "rollout": "if it exits at SIGTERM remedy: add a preStop sleep; with it: none fail",
     "slow-disk": "requests timed out",
     "clock-skew": "by lease/default/worker: Lease worker: .spec.holderIdentity is 'worker-1'",
     "partition": "requests timed out",

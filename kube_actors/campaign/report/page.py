@@ -1,7 +1,7 @@
 """The report of a campaign: one HTML page, made of blocks. Only the filter of a log is a script.
 
 Every string is escaped by the templates, so callers pass plain text. A ``tone`` is a CSS class:
-``good``, ``failed``, ``fault`` or ``faint``.
+``good``, ``failed``, ``fault``, ``faint`` or ``quote``.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -56,6 +56,7 @@ class Code:
     text: str
     title: str = ""
     copy: bool = False
+    tone: str = ""
 
 
 class LogLine(NamedTuple):

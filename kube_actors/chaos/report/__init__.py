@@ -4,6 +4,7 @@ All outputs are made from one ``Result`` for each run. Nothing here decides whet
 """
 
 from kube_actors.chaos.report.causes import Remedy, as_written
+from kube_actors.chaos.report.names import run_title
 from kube_actors.chaos.report.page import finding_of, total_evidence, write_report
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, compared, patches_of, worst_rows
@@ -16,6 +17,12 @@ from kube_actors.chaos.report.summary import (
     run_notes,
     table,
 )
+from kube_actors.chaos.report.terminal import (
+    RunLog,
+    closing_notes,
+    verdict_screen,
+    worst_failed_run,
+)
 from kube_actors.chaos.report.unused_input import require_checked, unused_faults
 from kube_actors.chaos.report.wording import result_of
 
@@ -24,7 +31,9 @@ __all__ = [
     "Remedy",
     "Result",
     "Row",
+    "RunLog",
     "as_written",
+    "closing_notes",
     "compared",
     "exemptions_of",
     "finding_of",
@@ -35,9 +44,12 @@ __all__ = [
     "require_checked",
     "result_of",
     "run_notes",
+    "run_title",
     "table",
     "total_evidence",
     "unused_faults",
+    "verdict_screen",
+    "worst_failed_run",
     "worst_rows",
     "write_report",
 ]

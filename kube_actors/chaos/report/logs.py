@@ -2,27 +2,27 @@
 
 import re
 from bisect import bisect_left
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
-from kube_actors.campaign.report import Log, LogLine
+from kube_actors.campaign.report import Code, Log, LogLine
+from kube_actors.chaos.report.names import named_faults, run_title
+from kube_actors.chaos.report.phrases import without_colours
 from kube_actors.chaos.report.result import Result
 from kube_actors.serialization import printable
 
 HEADING: Final = "# The logs of a chaos run: "
 _LINES_MAX: Final = {True: 10_000, False: 500}
 """How many lines the page has of a run that failed, and of one that passed."""
-_COLOURS: Final = re.compile(r"\x1b\[[0-9;]*[mK]")
 _ADDRESS: Final = re.compile(
     r"(?<![0-9.])[0-9]{1,3}(?:\.[0-9]{1,3}){3}(?!\.?[0-9])|[0-9a-f]{4}(?::[0-9a-f]{0,4}){2,7}"
 )
 
 
 def _lines(result: Result) -> list[LogLine]:
-    lines = [LogLine(begin_s, "FAULT", text, "fault") for begin_s, _, text in result.injected]
-    lines += (
-        LogLine(end, "HEALED", text, "fault") for at, end, text in result.injected if end > at
-    )
+    faults = named_faults(result)
+    lines = [LogLine(begin_s, "FAULT", text, "fault") for begin_s, _, text in faults]
+    lines += (LogLine(end, "HEALED", text, "fault") for at, end, text in faults if end > at)
     lines += (LogLine(*line) for line in result.pod_logs)
     lines += (
         LogLine(gap.begin_s, gap.container, f"[{gap.lines:,} lines beyond the size limit]", "fault")
@@ -35,10 +35,10 @@ def log_file(result: Result) -> str:
     """Return all that was kept of a run's logs, with the programs' own addresses."""
     names = (f"# {address} {name}\n" for address, name in sorted(result.addresses.items()))
     lines = (
-        f"{line.at_s:8.2f} s  {line.source}  {printable(_COLOURS.sub('', line.text))}\n"
+        f"{line.at_s:8.2f} s  {line.source}  {printable(without_colours(line.text))}\n"
         for line in _lines(result)
     )
-    return "".join((f"{HEADING}{printable(result.name)}\n", *names, *lines))
+    return "".join((f"{HEADING}{printable(run_title(result))}\n", *names, *lines))
 
 
 def log_block(result: Result, href: str) -> Log:
@@ -48,10 +48,22 @@ def log_block(result: Result, href: str) -> Log:
     anchor = bisect_left(lines, fault_s, key=lambda line: line.at_s)
     first = max(min(anchor - count // 10, len(lines) - count), 0)
     shown = [
-        line._replace(text=_named(_COLOURS.sub("", line.text), result.addresses))
+        line._replace(text=_named(without_colours(line.text), result.addresses))
         for line in lines[first : first + count]
     ]
     return Log("Pod logs", shown, min(anchor - first, len(shown) - 1), len(lines), href)
+
+
+def quoted_block(log_lines: Sequence[tuple[str, str]], result: Result) -> list[Code]:
+    """Return a block for each container among some (container, line) of a run."""
+    by_container: dict[str, list[str]] = {}
+    for container, line in log_lines:
+        text = _named(without_colours(line), result.addresses)
+        by_container.setdefault(container, []).append(printable(text.rstrip().expandtabs()))
+    return [
+        Code("\n".join(lines), f"Log of {container}", tone="quote")
+        for container, lines in by_container.items()
+    ]
 
 
 def _named(text: str, addresses: Mapping[str, str]) -> str:

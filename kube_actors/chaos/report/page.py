@@ -1,6 +1,7 @@
-"""The report of a chaos test: the verdict, then each run's faults, requests and pod logs."""
+"""The report of a chaos test: the findings, then each run's faults, requests and pod logs."""
 
-from collections.abc import Iterator, Mapping, Sequence
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -15,21 +16,26 @@ from kube_actors.campaign.report import (
     Text,
     junit,
 )
-from kube_actors.chaos.plan import short_name
-from kube_actors.chaos.report.logs import log_block, log_file
+from kube_actors.chaos.plan import READY, short_name
+from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
+from kube_actors.chaos.report.findings import FindingText, findings_of
+from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
+from kube_actors.chaos.report.names import finding_with_names, run_title
 from kube_actors.chaos.report.phrases import seconds
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, patches_of, worst_rows
 from kube_actors.chaos.report.summary import (
     HEAD,
+    crashes_of,
     exemptions_of,
     folded,
     headline,
     image_warnings,
+    notes,
     outage_text,
     outages,
-    remarks,
     run_notes,
+    services_with_only_errors,
     summarize_writes,
     table,
 )
@@ -39,6 +45,7 @@ from kube_actors.serialization import output_kinds, write_attachment, write_reme
 
 _COLUMNS_MAX: Final = 12
 _WRITES_MAX: Final = 20
+_QUOTED_MAX: Final = 8
 _DETAILED_MAX: Final = 200
 """Beyond this many runs, a passing one is shown only if the verdict refers to it."""
 
@@ -88,25 +95,32 @@ def write_report(
         (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
         for group, line in zip(folded(rows), table(rows), strict=True)
     ]
-    blocks: list[Block] = [_overview(results, rows, anchors), Table(HEAD, cells)]
-    blocks += [*remarks(results, rows), describe_exemptions(exemptions_of(results))]
+    blocks: list[Block] = [*_finding_sections(results, rows, commands, anchors)]
+    blocks.append(_overview(results, rows, anchors))
+    if cells:
+        blocks.append(Section("The worst case of each weakness", [Table(HEAD, cells)], folded=True))
+    about_test = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
+    if any(about_test):
+        blocks.append(Section("Notes on the load and the machine", about_test, folded=True))
     patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
     if patches:
         blocks.append(Section("The patches that helped", [Code(patches, copy=True)], folded=True))
     cases, cited = [], {row.result.name for row in rows}
+    cited |= {crashes.run.name for crashes in crashes_of(results)}
     for index, result in enumerate(sorted(results, key=_gravity)):
-        found = finding_of(result, commands.get(result.name, "")) if result.violation else None
-        notes = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
-        details = [*(found.lines() if found else ()), *notes, *image_warnings(result)]
-        cases.append(junit.Case(result.name, found.text if found else None, details=details))
+        found = None
+        if result.violation:
+            found = finding_with_names(finding_of(result, commands.get(result.name, "")), result)
+        about_run = [*run_notes(result), *filter(None, [describe_exemptions(result.exempted)])]
+        details = [*(found.lines() if found else ()), *about_run, *image_warnings(result)]
+        cases.append(junit.Case(run_title(result), found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
-            title = f"{result.name}: {'failed' if found else 'passed'}"
+            title = f"{run_title(result)}: {'failed' if found else 'passed'}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
-            parts = [found or "", *notes, *_observations(result, directory, anchors[result.name])]
+            anchor = anchors[result.name]
+            parts = [found or "", *about_run, *_observations(result, directory, anchor)]
             is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
-            blocks.append(
-                Section(title, parts, anchors[result.name], not is_open, "failed" * bool(found))
-            )
+            blocks.append(Section(title, parts, anchor, not is_open, "failed" if found else ""))
     verdict, is_green = headline(results, rows, is_complete=is_complete)
     if error:
         verdict, is_green = f"ended by an error; {verdict}", False
@@ -121,6 +135,55 @@ def write_report(
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
+
+
+def _finding_sections(
+    results: Sequence[Result],
+    rows: Sequence[Row],
+    replays: Mapping[str, str],
+    anchors: Mapping[str, str],
+) -> Iterator[Block]:
+    findings = findings_of(results, rows)
+    for finding in filter(None, (*findings.ranked, findings.single_replicas)):
+        blocks: list[Block] = list(finding.lines)
+        if (run := finding.run) is not None:
+            blocks += quoted_block(finding.log_lines or _lines_near(finding), run)
+            if finding.check:
+                blocks.append(Code(replays.get(run.name, ""), "Replay", copy=True))
+            blocks.append(Text("Timeline and logs of this run", href=f"#{anchors[run.name]}"))
+        yield Section(finding.title, blocks, tone="finding failed" if finding.check else "finding")
+    yield from findings.unhurt
+
+
+def _lines_near(finding: FindingText) -> list[tuple[str, str]]:
+    """Return log lines for a failed check that quotes none.
+
+    Those are the last lines of pods that never became ready or readable, and for wrong data the
+    first lines of the faults' targets.
+    """
+    if finding.check is None:
+        return []
+    violation, run = finding.check.violation, finding.check.runs[0]
+
+    def logged_by(pods: Iterable[str], begin_s: float) -> list[tuple[str, str]]:
+        names = {pod.rpartition("/")[2] for pod in pods}
+        return [
+            (container, line)
+            for at_s, container, line in run.pod_logs
+            if at_s >= begin_s and container.partition("/")[0] in names and line.strip()
+        ]
+
+    if violation.invariant in (*READINESS_CHECKS, "unchecked-writes"):
+        timelines = (run.pods.get(name, ()) for name in workloads_of(violation.object, run))
+        last = [pod for timeline in timelines if timeline for pod in timeline[-1][1]]
+        unready = [pod for pod in last if pod.state != READY] or last
+        return logged_by((pod.name for pod in unready), -math.inf)[-_QUOTED_MAX:]
+    if violation.invariant in DATA_CHECKS and run.hits:
+        targets = {target for hit in run.hits for target in hit.targets}
+        states = run.pods_at(tuple(run.pods), run.hits[0].begin_s)
+        targets |= {pod.name for pod in states if pod.node in targets}
+        return logged_by(targets, run.hits[0].begin_s)[:_QUOTED_MAX]
+    return []
 
 
 def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
@@ -154,7 +217,12 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
     for result in runs:
         columns.setdefault(label(result, with_nodes=with_nodes), []).append(result)
 
+    broken = services_with_only_errors(results)
+
     def cell(subject: str, column: Sequence[Result]) -> Text:
+        for result in column:
+            if _did_not_recover(subject, result):
+                return Text("not recovered", "cell down", f"#{anchors[result.name]}")
         if not (measured := [result for result in column if subject in result.traffic]):
             is_exempt = all(result.is_preparation for result in column)
             return Text("not judged" if is_exempt else "not measured", "cell faint")
@@ -165,7 +233,9 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
         if text := outage_text(worst, subject):
             tone = "down" if worst.traffic[subject].outage_s >= 1 else "hurt"
             return Text(f"down {text}", f"cell {tone}", href)
-        return Text(f"{failed:,} failed", "cell hurt", href) if failed else Text("ok", "cell well")
+        if failed:
+            return Text(f"{failed:,} failed", "cell hurt", href)
+        return Text("only errors", "cell faint") if subject in broken else Text("ok", "cell well")
 
     subjects = list(dict.fromkeys(row.weakness.subject for row in rows)) if columns else []
     lines: list[Sequence[str | Text]] = [
@@ -175,6 +245,11 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
     if any(result.writes for result in runs):
         lines.insert(0, ("acknowledged writes", *(_data(c, anchors) for c in columns.values())))
     return Table(("Service", *columns), lines)
+
+
+def _did_not_recover(subject: str, result: Result) -> bool:
+    names = {subject, *workloads_of(subject, result)}
+    return any(each.invariant == "recovery" and each.object in names for each in result.violations)
 
 
 def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:

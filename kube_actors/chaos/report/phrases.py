@@ -1,5 +1,6 @@
 """Durations, crashes and the cluster's Events, as every part of a report writes them. Pure."""
 
+import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import Final
@@ -10,6 +11,17 @@ from kube_actors.checkers import ReadAudit
 from kube_actors.serialization import printable
 
 _LINES_MAX: Final = 100
+_COLOURS: Final = re.compile(r"\x1b\[[0-9;]*[mK]")
+
+
+def counted(count: int, noun: str) -> str:
+    """Return a number with its noun, such as ``1 run`` or ``2 runs``."""
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def without_colours(line: str) -> str:
+    """Remove the terminal's colour codes from a line of a log."""
+    return _COLOURS.sub("", line)
 
 
 def seconds(duration_s: float) -> str:

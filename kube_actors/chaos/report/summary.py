@@ -1,13 +1,21 @@
 """A chaos test in few words: its headline, the table without repeats, and the remarks. Pure."""
 
-from collections.abc import Iterator, Sequence
-from typing import Final
+from collections.abc import Collection, Iterator, Sequence
+from typing import Final, NamedTuple
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.plan import Group, Page, short_name
+from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.causes import find_dependencies
-from kube_actors.chaos.report.phrases import describe_crash, describe_reads, last_lines, seconds
+from kube_actors.chaos.report.failed_checks import failed_checks
+from kube_actors.chaos.report.names import run_title, short_object, with_names
+from kube_actors.chaos.report.phrases import (
+    counted,
+    describe_crash,
+    describe_reads,
+    last_lines,
+    seconds,
+)
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, twins
 from kube_actors.checkers import WriteAudit
@@ -15,13 +23,36 @@ from kube_actors.checkers import WriteAudit
 HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
 _FOLD_MIN: Final = 3
 
+CrashKey = tuple[str, str, int]
+
+
+class Crashes(NamedTuple):
+    """The crashes of one container with one exit code: the first under a fault, and its run."""
+
+    first: Exit
+    run: Result
+    text: str
+
+
+def crash_key(crash: Exit) -> CrashKey:
+    """Return what the repeats of a crash share: the workload, the container and the exit code."""
+    return crash.workload, crash.container, crash.code
+
 
 def outage_text(result: Result, subject: str) -> str:
     """Return the length of a subject's longest outage in a run, or "" if it had none."""
     traffic = result.traffic.get(subject)
     if traffic is None or not traffic.outage_s:
         return ""
-    return "at least " * traffic.is_cut_short + seconds(traffic.outage_s)
+    length = seconds(traffic.outage_s)
+    return f"at least {length}" if traffic.is_cut_short else length
+
+
+def row_outage(row: Row) -> str:
+    """Return the length of a row's outage, or "" if it has none."""
+    if not row.weakness.outage_s:
+        return ""
+    return outage_text(row.result, row.weakness.subject) or seconds(row.weakness.outage_s)
 
 
 def outages(result: Result) -> list[str]:
@@ -35,13 +66,20 @@ def outages(result: Result) -> list[str]:
     ]
 
 
-def run_notes(result: Result) -> list[str]:
-    """Return the faults that a run did not inject, its crashes and, without faults, its groups."""
-    first = {crash.name: crash for crash in reversed(result.crashes) if crash.seen_s >= 0}
+def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> list[str]:
+    """Return the faults that a run did not inject, its crashes and, without faults, its groups.
+
+    The ``known_crashes`` are left out.
+    """
+    first = {
+        crash.name: crash
+        for crash in reversed(result.crashes)
+        if crash.seen_s >= 0 and crash_key(crash) not in known_crashes
+    }
     groups = () if result.injected else result.groups
     return [
         *(f"a group: {_members(group)}" for group in groups),
-        *(f"not injected: {text}" for text in result.skipped),
+        *(f"not injected: {with_names(text, result)}" for text in result.skipped),
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
     ]
 
@@ -60,43 +98,88 @@ def _members(group: Group) -> str:
 def headline(
     results: Sequence[Result], rows: Sequence[Row], *, is_complete: bool = True
 ) -> tuple[str, bool]:
-    """Return lost data, the worst outage and all else that needs attention, and if nothing does."""
-    names = [row.weakness.subject for row in rows]
-    down = [row for row in rows if row.weakness.outage_s]
+    """Return all that needs attention, and whether nothing does.
+
+    Wrong data and failed checks come first, and the outages of single replicas after all others.
+    """
+    singles = [row for row in rows if row.weakness.is_single_replica and row.weakness.outage_s]
+    others = [row for row in rows if not row.weakness.is_single_replica]
+    failed = [result for result in results if result.violation]
     parts = list(_wrong_data(results))
     if gone := sum(len(result.reads.vanished) for result in results if result.reads):
         parts.append(f"{gone:,} value{' was' if gone == 1 else 's were'} read and then gone")
-    if down:
-        worst = max(down, key=lambda row: int(row.weakness.outage_s))
-        subject, under = worst.weakness.subject, worst.weakness.under
-        length = outage_text(worst.result, subject) or seconds(worst.weakness.outage_s)
-        parts.append(f"{short_name(subject, names)} was down for {length} under {under}")
-        if others := len({row.weakness.subject for row in down}) - 1:
-            parts.append(f"{others} more had an outage")
-    if failed := [result for result in results if result.violation]:
-        checks = ", ".join(dict.fromkeys(v.invariant for run in failed for v in run.violations))
-        parts.append(f"{len(failed)} of {len(results)} runs failed ({checks})")
-    if unmeasured := len({name for result in results for name in result.unmeasured}):
-        parts.append(f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured")
+    if failed:
+        parts.append(f"{len(failed)} of {len(results)} runs failed ({_checks(results, rows)})")
+    parts += _worst_outage([row for row in others if row.weakness.outage_s])
     crashes = (crash for result in results for crash in result.crashes if crash.seen_s >= 0)
     if crashed := len({(crash.workload, crash.container) for crash in crashes}):
-        parts.append(f"{crashed} container{'s' * (crashed != 1)} crashed")
-    if outdated := sorted({name for result in results for name in result.outdated_images}):
-        parts.append(f"the tested image of {', '.join(outdated)} may be outdated")
+        parts.append(f"{counted(crashed, 'container')} crashed")
+    if singles and not parts:
+        parts += _lesser_weaknesses(others)
+    parts += _doubts(results)
+    if singles:
+        count = len({row.weakness.subject for row in singles})
+        longest = row_outage(max(singles, key=lambda row: row.weakness.outage_s))
+        parts.append(f"{counted(count, 'single replica')} had an outage of up to {longest}")
     if not is_complete:
-        parts.append(f"stopped early, after {len(results)} run{'s' * (len(results) != 1)}")
+        parts.append(f"stopped early, after {counted(len(results), 'run')}")
     elif not (failed or any(result.injected for result in results)):
         parts.append("no fault was injected")
     elif not (failed or any(result.traffic for result in results)):
         parts.append("there was no Service or pod to measure")
     if parts:
         return "; ".join(parts), False
-    text = f"no outage in {len(results)} run{'s' * (len(results) != 1)}"
-    if weak := len({row.weakness.subject for row in rows if row.weakness.under}):
-        text += f"; {weak} Service{' has' if weak == 1 else 's have'} lesser weaknesses"
+    parts = [f"no outage in {counted(len(results), 'run')}", *_lesser_weaknesses(rows)]
     if warnings := sum(row.weakness.kind == "warning" for row in rows):
-        text += f"; {warnings} warning{'s' * (warnings != 1)} about a real cluster"
-    return text, not warnings
+        parts.append(f"{counted(warnings, 'warning')} about a real cluster")
+    return "; ".join(parts), not warnings
+
+
+def _checks(results: Sequence[Result], rows: Sequence[Row]) -> str:
+    """Name the failed checks, the gravest first."""
+    checks = failed_checks(results, rows)
+    return ", ".join(dict.fromkeys(check.violation.invariant for check in checks))
+
+
+def _worst_outage(down: Sequence[Row]) -> Iterator[str]:
+    if not down:
+        return
+    worst = max(down, key=lambda row: int(row.weakness.outage_s))
+    name = short_object(worst.weakness.subject, worst.result)
+    under = with_names(worst.weakness.under, worst.result)
+    yield f"{name} was down for {row_outage(worst)} under {under}"
+    if others := len({row.weakness.subject for row in down}) - 1:
+        yield f"{others} more had an outage"
+
+
+def _lesser_weaknesses(rows: Sequence[Row]) -> Iterator[str]:
+    if weak := len({row.weakness.subject for row in rows if row.weakness.under}):
+        yield f"{weak} Service{' has' if weak == 1 else 's have'} lesser weaknesses"
+
+
+def _doubts(results: Sequence[Result]) -> Iterator[str]:
+    """Yield the reasons for which the test may have missed a weakness."""
+    if unmeasured := len({name for result in results for name in result.unmeasured}):
+        yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
+    if broken := services_with_only_errors(results):
+        names = ", ".join(short_object(name, results[0]) for name in broken)
+        yield f"no page of {names} worked even before the faults"
+    if outdated := sorted({name for result in results for name in result.outdated_images}):
+        yield f"the tested image of {', '.join(outdated)} may be outdated"
+
+
+def _visits(results: Sequence[Result]) -> dict[str, Visit]:
+    return {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+
+
+def services_with_only_errors(results: Sequence[Result]) -> list[str]:
+    """Return the Services whose every page had an error status before any fault."""
+    return [
+        name
+        for name, visit in _visits(results).items()
+        if visit.pages
+        and all(status >= 400 for page in visit.pages for status in page.usual_statuses)
+    ]
 
 
 def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
@@ -115,7 +198,7 @@ def folded(rows: Sequence[Row]) -> list[list[Row]]:
         return (
             found.kind,
             found.gist or found.cause,
-            found.remedy.text,
+            row.advice,
             row.helps,
             found.outage_s >= 1,
         )
@@ -141,10 +224,8 @@ def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
         if len(group) > 1:
             are_services = all(each.weakness.subject.startswith("service/") for each in group)
             names = f"{len(group)} {'Services' if are_services else 'workloads'}: {names}"
-        outage = found.outage_s and (
-            outage_text(row.result, found.subject) or seconds(found.outage_s)
-        )
-        cells = (outage, found.under, found.cause, found.remedy.text, row.after)
+        under, cause = (with_names(text, row.result) for text in (found.under, found.cause))
+        cells = (row_outage(row), under, cause, row.advice, row.after)
         lines.append((names, *(cell or "-" for cell in cells)))
     return lines
 
@@ -161,18 +242,26 @@ def summarize_writes(audits: Sequence[WriteAudit]) -> str:
 
 def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     """Return what else the runs showed, their warnings, and the verdict's assumptions."""
-    warnings = [text for result in results for text in result.warnings]
+    crashes = (
+        "; ".join(filter(None, (each.text, last_lines(each.first)))) for each in crashes_of(results)
+    )
+    return [*map(str, find_dependencies(results)), *crashes, *notes(results, rows)]
+
+
+def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
+    """Return the remarks that are no findings: those about the load and about the test itself."""
+    warnings = [with_names(text, result) for result in results for text in result.warnings]
     warnings += (text for result in results for text in image_warnings(result))
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
-    lines = [str(dependency) for dependency in find_dependencies(results)]
-    lines += _crash_lines(results)
-    lines += _load_lines(results)
+    lines = list(_load_lines(results))
     if audits := [result.writes for result in results if result.writes]:
         unread = sum(bool(run.injected and not run.writes) for run in results)
-        rest = f"; not counting {unread} run{'s' * (unread != 1)} that ended before the final reads"
-        lines.append(summarize_writes(audits) + rest * bool(unread))
+        lines.append(summarize_writes(audits))
+        if unread:
+            runs = counted(unread, "run")
+            lines[-1] += f"; not counting {runs} that ended before the final reads"
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
@@ -206,14 +295,14 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         errors = " or ".join(str(each) for each in sorted(page.usual_statuses) if each >= 400)
         return f"{page.path} (status {errors} before any fault too)" if errors else page.path
 
-    visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    visits, broken = _visits(results), services_with_only_errors(results)
     bare = []
     for name, visit in visits.items():
         service = short_name(name, list(visits))
         if visit.pages:
             scheme = "HTTPS" if visit.uses_tls else "HTTP"
             yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
-            if min(status for page in visit.pages for status in page.usual_statuses) >= 400:
+            if name in broken:
                 yield (
                     f"warning: {service} gave only errors before any fault, so its row proves "
                     "little; correct it, or name a page that works with --probe"
@@ -227,22 +316,21 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         )
 
 
-def _crash_lines(results: Sequence[Result]) -> Iterator[str]:
-    """Yield a line for each container that crashed, with its first crash under a fault."""
-    crashes: dict[tuple[str, str, int], list[tuple[Exit, Result]]] = {}
+def crashes_of(results: Sequence[Result]) -> Iterator[Crashes]:
+    """Yield the crashes of each container, by exit code."""
+    crashes: dict[CrashKey, list[tuple[Exit, Result]]] = {}
     for result in results:
         for crash in result.crashes:
-            key = crash.workload, crash.container, crash.code
-            crashes.setdefault(key, []).append((crash, result))
+            crashes.setdefault(crash_key(crash), []).append((crash, result))
     for found in crashes.values():
         crash, result = min(found, key=lambda pair: pair[0].seen_s < 0)
         count = sum(run is result for _, run in found)
         text = f"crashed: {describe_crash(crash)}"
         if len(results) > 1:
-            text += f", in the run of {result.name}"
+            text += f", in the run of {run_title(result)}"
         if count > 1:
             text += f", {count} times in all"
-        yield "; ".join(filter(None, (text, last_lines(crash))))
+        yield Crashes(crash, result, text)
 
 
 def exemptions_of(results: Sequence[Result]) -> list[Exempted]:

@@ -6,6 +6,7 @@ from typing import Final
 from kube_actors.campaign.report import Lane, Series, Timeline
 from kube_actors.chaos.plan import READY, PodState
 from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.report.names import named_faults, with_names
 from kube_actors.chaos.report.result import Result
 
 _LANES_MAX: Final = 16
@@ -28,7 +29,7 @@ def timeline_of(result: Result) -> Timeline:
         series.append(Series(title, points, errors))
     lanes = [*_write_lane(result), *list(_pod_lanes(result))[:_LANES_MAX]]
     begin_s = max(min((write.sent_s for write in result.sent), default=0), -_BEFORE_S_MAX)
-    return Timeline(result.end_s, result.injected, series, lanes, min(begin_s, 0))
+    return Timeline(result.end_s, named_faults(result), series, lanes, min(begin_s, 0))
 
 
 def _steps(traffic: Traffic) -> list[tuple[float, float]]:
@@ -78,4 +79,4 @@ def _spans(
         for hit in result.hits:
             is_aimed = pod.name in hit.targets or pod.node in hit.targets
             if is_aimed and at_s <= hit.begin_s < end_s:
-                yield hit.begin_s, hit.end_s, "fault", str(hit.fault)
+                yield hit.begin_s, hit.end_s, "fault", with_names(str(hit.fault), result)

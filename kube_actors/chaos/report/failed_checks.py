@@ -1,0 +1,95 @@
+"""Groups the violations of all runs by check and object, and ranks them. Pure."""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from kube_actors.chaos.record import Exit
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import Row
+from kube_actors.invariants import Violation
+
+DATA_CHECKS: Final = ("lost-writes", "duplicate-writes", "vanished-reads", "linearizability")
+READINESS_CHECKS: Final = ("start", "recovery")
+LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain")
+
+
+class FailedCheck(NamedTuple):
+    """A check that one object failed.
+
+    Attributes:
+        violation: The violation in the first of the ``runs``, which shows the failure best.
+        runs: Every run with this failure.
+        rows: The rows of the verdict that explain the failure.
+    """
+
+    violation: Violation
+    runs: Sequence[Result]
+    rows: Sequence[Row]
+
+    @property
+    def is_single_replica(self) -> bool:
+        """True if a limit was exceeded only for want of a second replica."""
+        is_limit = self.violation.invariant in LIMIT_CHECKS
+        return is_limit and {row.weakness.is_single_replica for row in self.rows} == {True}
+
+
+def failed_checks(results: Sequence[Result], rows: Sequence[Row]) -> list[FailedCheck]:
+    """Return wrong data first, then other failures, exceeded limits, and last single replicas."""
+    grouped: dict[tuple[str, str], list[tuple[Violation, Result]]] = {}
+    for result in results:
+        for violation in result.violations:
+            key = violation.invariant, violation.object
+            grouped.setdefault(key, []).append((violation, result))
+    checks = []
+    for cases in grouped.values():
+        explained = [(row, case) for row in rows for case in cases if _explains(row, *case)]
+        explained.sort(key=lambda pair: pair[0].weakness.is_single_replica)
+        violation, best = explained[0][1] if explained else cases[0]
+        others = {id(run): run for _, run in cases if run is not best}
+        explanations = {id(row): row for row, _ in explained}
+        checks.append(FailedCheck(violation, [best, *others.values()], [*explanations.values()]))
+    return sorted(checks, key=_rank)
+
+
+def _rank(check: FailedCheck) -> tuple[int, bool, bool, float]:
+    name = check.violation.invariant
+    of_data = DATA_CHECKS.index(name) if name in DATA_CHECKS else len(DATA_CHECKS)
+    outage_s = max((row.weakness.outage_s for row in check.rows), default=0)
+    return of_data, name in LIMIT_CHECKS, check.is_single_replica, -outage_s
+
+
+def _explains(row: Row, violation: Violation, result: Result) -> bool:
+    if row.result is not result:
+        return False
+    weakness = row.weakness
+    is_subject = weakness.subject == violation.object
+    is_related = is_subject or not workloads_of(weakness.subject, result).isdisjoint(
+        workloads_of(violation.object, result)
+    )
+    match violation.invariant:
+        case "max-outage":
+            return is_subject and weakness.outage_s > 0
+        case "max-errors":
+            return is_subject and weakness.failed > 0
+        case "max-drain":
+            return is_related and weakness.kind == "drain"
+        case "recovery":
+            return is_related and weakness.kind in ("rollout", "blocked")
+    return False
+
+
+def workloads_of(name: str, result: Result) -> set[str]:
+    """Return the workloads behind a Service or a probe. Any other name stands for itself."""
+    return set(result.application.services.get(name.partition(":")[0], (name,)))
+
+
+def crashes_behind(violation: Violation, result: Result) -> list[Exit]:
+    """Return the last crash of each container that a violation quotes, or that kept it unready."""
+    is_readiness = violation.invariant in READINESS_CHECKS
+    workloads = workloads_of(violation.object, result) if is_readiness else set()
+    last = {
+        (crash.workload, crash.container): crash
+        for crash in result.crashes
+        if crash.workload in workloads or crash.name in violation.text
+    }
+    return list(last.values())

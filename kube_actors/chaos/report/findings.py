@@ -1,0 +1,201 @@
+"""What a chaos test found, the gravest first, as the terminal and the page both show it. Pure.
+
+Failed checks come first, then what a reader could not know from the manifests, and last the single
+replicas, which share one finding.
+"""
+
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+from kube_actors.chaos.record import Exit
+from kube_actors.chaos.report.causes import find_dependencies
+from kube_actors.chaos.report.failed_checks import (
+    LIMIT_CHECKS,
+    FailedCheck,
+    crashes_behind,
+    failed_checks,
+)
+from kube_actors.chaos.report.names import faults_of, short_object, with_names
+from kube_actors.chaos.report.phrases import counted, last_lines
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import Row
+from kube_actors.chaos.report.summary import (
+    Crashes,
+    crash_key,
+    crashes_of,
+    folded,
+    row_outage,
+    services_with_only_errors,
+)
+
+_TEXT_CHARACTERS_MAX: Final = 190
+_OTHER_RUNS_MAX: Final = 2
+
+
+class FindingText(NamedTuple):
+    """One finding in words.
+
+    Attributes:
+        title: What happened, and under which fault.
+        run: The run that shows it best, if one does.
+        lines: Its cause and its remedy.
+        log_lines: The decisive lines of the logs, as (container, line).
+        check: The failed check, if the finding is one.
+    """
+
+    title: str
+    run: Result | None = None
+    lines: Sequence[str] = ()
+    log_lines: Sequence[tuple[str, str]] = ()
+    check: FailedCheck | None = None
+
+
+class Findings(NamedTuple):
+    """The findings of a test, and a line for the subjects that nothing hurt."""
+
+    ranked: Sequence[FindingText]
+    single_replicas: FindingText | None
+    unhurt: Sequence[str]
+
+
+def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
+    """Put each failed check, row, crash and dependency into exactly one finding."""
+    checks = failed_checks(results, rows)
+    own = [check for check in checks if not check.is_single_replica]
+    explaining = {id(row) for check in own for row in check.rows}
+    singles = [row for row in rows if row.weakness.is_single_replica]
+    rest = [row for row in rows if id(row) not in explaining and not row.weakness.is_single_replica]
+    quiet = [row for row in rest if _is_unhurt(row)]
+    weak = [row for row in rest if not _is_unhurt(row)]
+    quoted = {
+        crash_key(crash)
+        for check in own
+        for crash in crashes_behind(check.violation, check.runs[0])
+    }
+    crashes = [each for each in crashes_of(results) if crash_key(each.first) not in quoted]
+    groups = folded(weak)
+    ranked = [
+        *map(_of_check, own),
+        *(_of_rows(group) for group in groups if group[0].weakness.kind != "warning"),
+        *(FindingText(str(dependency)) for dependency in find_dependencies(results)),
+        *(_of_crashes(each, rows) for each in crashes),
+        *(_of_rows(group) for group in groups if group[0].weakness.kind == "warning"),
+    ]
+    in_doubt = {check.violation.object for check in checks} | {*services_with_only_errors(results)}
+    unhurt = [row for row in quiet if row.weakness.subject.partition(":")[0] not in in_doubt]
+    of_singles = [check for check in checks if check.is_single_replica]
+    single_replicas = _of_single_replicas(singles, of_singles) if singles else None
+    return Findings(ranked, single_replicas, list(_unhurt_lines(unhurt)))
+
+
+def without_log_lines(text: str, result: Result) -> str:
+    """Take the quoted ends of crashed containers' logs out of a text, to show them as a block."""
+    for crash in result.crashes:
+        if crash.lines:
+            text = text.replace(f"; {last_lines(crash)}", "")
+    return text
+
+
+def log_lines_of(crashes: Iterable[Exit]) -> list[tuple[str, str]]:
+    """Return the ends of crashed containers' logs, as (container, line)."""
+    return [(crash.name, line) for crash in crashes for line in crash.lines]
+
+
+def _is_unhurt(row: Row) -> bool:
+    found = row.weakness
+    return found.kind == "errors" and not (found.under or found.outage_s or found.failed)
+
+
+def _of_check(check: FailedCheck) -> FindingText:
+    violation, (run, *others) = check.violation, check.runs
+    title = f"FAILED {violation.invariant}"
+    if violation.object:
+        title += f" of {short_object(violation.object, run)}"
+    title += f" under {faults_of(run)}" if run.injected else " before any fault"
+    rows = [row for row in check.rows if not row.weakness.is_single_replica]
+    lines = []
+    # Except beside a limit, a row's cause repeats the violation.
+    if violation.invariant in LIMIT_CHECKS or not rows:
+        text = without_log_lines(with_names(violation.text, run), run).partition("\n")[0]
+        lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
+    for row in rows:
+        label = "cause" if row.result is run else f"cause under {_under(row)}"
+        lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
+    if others:
+        faults = [faults_of(other) for other in others if other.group][:_OTHER_RUNS_MAX]
+        examples = f": {'; '.join(faults)}" if faults else ""
+        if faults and len(others) > len(faults):
+            examples += "; …"
+        lines.append(f"also in {counted(len(others), 'more run')}{examples}")
+    log_lines = [line for row in rows for line in row.weakness.log_lines]
+    crashes = crashes_behind(violation, run)
+    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check)
+
+
+def _of_rows(group: Sequence[Row]) -> FindingText:
+    row, weakness = group[0], group[0].weakness
+    names = ", ".join(_subject(each) for each in group)
+    if weakness.outage_s:
+        verb = "was down for" if len(group) == 1 else "were down for up to"
+        title = f"{names} {verb} {row_outage(row)} under {_under(row)}"
+        lines = [f"cause: {_cause(row)}"]
+    elif weakness.under:
+        title, lines = f"{names} under {_under(row)}: {_cause(row)}", []
+    else:
+        title, lines = f"{names}: {_cause(row)}", []
+    return FindingText(title, row.result, [*lines, *_remedy_lines(row)], weakness.log_lines)
+
+
+def _of_crashes(crashes: Crashes, rows: Sequence[Row]) -> FindingText:
+    quoted = {line for row in rows for _, line in row.weakness.log_lines}
+    is_quoted = quoted.issuperset(crashes.first.lines)
+    log_lines = [] if is_quoted else log_lines_of([crashes.first])
+    return FindingText(crashes.text, crashes.run, log_lines=log_lines)
+
+
+def _of_single_replicas(rows: Sequence[Row], checks: Sequence[FailedCheck]) -> FindingText:
+    worst: dict[str, Row] = {}
+    for row in rows:
+        worst.setdefault(_subject(row), row)
+    first = rows[0]
+    title = f"{'single replica' if len(worst) == 1 else 'single replicas'}: {', '.join(worst)}"
+    if first.weakness.outage_s:
+        title += f"; down for up to {row_outage(first)}, under {_under(first)}"
+    if checks:
+        names = dict.fromkeys(check.violation.invariant for check in checks)
+        title = f"FAILED {', '.join(names)} of {title}"
+    subjects: dict[str, list[str]] = {}
+    for name, row in worst.items():
+        if row.advice:
+            subjects.setdefault(_remedy(row), []).append(name)
+    lines = [f"remedy for {', '.join(names)}: {remedy}" for remedy, names in subjects.items()]
+    check = checks[0] if checks else None
+    return FindingText(title, check.runs[0] if check else first.result, lines, check=check)
+
+
+def _unhurt_lines(rows: Sequence[Row]) -> Iterator[str]:
+    subjects: dict[str, list[str]] = {}
+    for row in rows:
+        subjects.setdefault(row.weakness.cause, []).append(_subject(row))
+    return (f"{', '.join(names)}: {cause}" for cause, names in subjects.items())
+
+
+def _subject(row: Row) -> str:
+    return short_object(row.weakness.subject, row.result)
+
+
+def _under(row: Row) -> str:
+    return with_names(row.weakness.under, row.result)
+
+
+def _cause(row: Row) -> str:
+    return without_log_lines(with_names(row.weakness.cause, row.result), row.result)
+
+
+def _remedy(row: Row) -> str:
+    return f"{row.advice}; with it: {row.after}" if row.after else row.advice
+
+
+def _remedy_lines(row: Row) -> list[str]:
+    return [f"remedy: {_remedy(row)}"] if row.advice else []

@@ -1,0 +1,70 @@
+"""Names a workload's pods after the workload, where a fault has their label selector. Pure.
+
+Only what a person reads is changed. Schedules, replay commands and the findings in JSON keep the
+selectors.
+"""
+
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors.campaign import Finding
+from kube_actors.chaos.report.result import Result
+
+_FAULTS_MAX: Final = 3
+
+
+def with_names(text: str, result: Result) -> str:
+    """Replace the selector of each of a run's workloads by ``pods in KIND/NAMESPACE/NAME``."""
+    if "*" not in text:
+        return text
+    for name, workload in result.application.workloads.items():
+        if workload.kind != "Pod":
+            text = text.replace(workload.selector, f"pods in {name}")
+    return text
+
+
+def run_title(result: Result) -> str:
+    """Return the seed, or the fault of a run of the sweep."""
+    return with_names(result.name, result)
+
+
+def named_faults(result: Result) -> list[tuple[float, float, str]]:
+    """Return the begin, end and description of each fault that a run injected."""
+    return [(begin_s, end_s, with_names(text, result)) for begin_s, end_s, text in result.injected]
+
+
+def faults_of(result: Result) -> str:
+    """Return the fault of a run of the sweep, or a seed with its first faults."""
+    faults = [with_names(str(entry.fault), result) for entry in result.schedule.entries]
+    if result.group or not faults:
+        return run_title(result)
+    if len(faults) > _FAULTS_MAX:
+        faults[_FAULTS_MAX:] = [f"{len(faults) - _FAULTS_MAX} more"]
+    return f"{' + '.join(faults)} ({result.name})"
+
+
+def finding_with_names(finding: Finding, result: Result) -> Finding:
+    """Replace the selectors in all of a finding but its replay command."""
+    return evolve(
+        finding,
+        scenario=with_names(finding.scenario, result),
+        text=with_names(finding.text, result),
+        faults=tuple(with_names(text, result) for text in finding.faults),
+        details=tuple(with_names(text, result) for text in finding.details),
+    )
+
+
+def short_object(name: str, result: Result) -> str:
+    """Leave out the kind ``service``, and the namespace if the application has only that one."""
+    kind, *path = name.split("/", 2)
+    if len(path) != 2:
+        return name
+    namespace, own_name = path
+    known = (*result.application.workloads, *result.application.services)
+    parts = [own_name]
+    if any(each.split("/")[1] != namespace for each in known):
+        parts.insert(0, namespace)
+    if kind != "service":
+        parts.insert(0, kind)
+    return "/".join(parts)

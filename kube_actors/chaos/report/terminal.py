@@ -1,0 +1,194 @@
+"""A chaos test in a terminal: some lines for each run, and a verdict that fits on a screen. Pure.
+
+The lines contain the application's own text, and are not yet escaped.
+"""
+
+import math
+import textwrap
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube_actors.campaign import describe_exemptions
+from kube_actors.chaos.report.failed_checks import (
+    DATA_CHECKS,
+    LIMIT_CHECKS,
+    crashes_behind,
+    failed_checks,
+)
+from kube_actors.chaos.report.findings import (
+    FindingText,
+    findings_of,
+    log_lines_of,
+    without_log_lines,
+)
+from kube_actors.chaos.report.names import run_title, with_names
+from kube_actors.chaos.report.phrases import counted, without_colours
+from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import Row
+from kube_actors.chaos.report.summary import (
+    CrashKey,
+    crash_key,
+    exemptions_of,
+    notes,
+    outages,
+    run_notes,
+)
+from kube_actors.invariants import Violation
+
+_SCREEN_LINES: Final = 23
+"""A screen of 24 lines also shows the shell's prompt."""
+_SCREEN_COLUMNS: Final = 100
+
+
+class RunLog:
+    """Describes each run when it ends. What an earlier run showed is only referred to."""
+
+    def __init__(self) -> None:
+        self._first_runs: dict[tuple[str, ...], str] = {}
+        self._crashed: set[CrashKey] = set()
+
+    def lines(self, result: Result, replay: str) -> list[str]:
+        """Return the lines of a run. ``replay`` is the command that repeats it, if it failed."""
+        outcome = "passed"
+        if result.violation:
+            outcome = "FAILED"
+        elif result.group and result.injected:
+            outcome = "recovered"
+        if not result.group:
+            outcome += f" after {counted(len(result.injected), 'fault')} in {result.end_s:.0f} s"
+        lines = [f"{run_title(result)}: {outcome}", *self._failure(result, replay)]
+        lines += (f"  {text}" for text in run_notes(result, known_crashes=self._crashed))
+        self._crashed |= {crash_key(crash) for crash in result.crashes if crash.seen_s >= 0}
+        if down := outages(result):
+            lines.append(f"  down: {', '.join(down)}")
+        return lines
+
+    def _failure(self, result: Result, replay: str) -> Iterator[str]:
+        has_news = False
+        for violation in result.violations:
+            text = without_log_lines(with_names(violation.text, result), result)
+            culprit = f" by {violation.object}" if violation.object else ""
+            heading = f"{violation.invariant}: violated at {violation.time_s:.3f} s{culprit}"
+            if violation is not result.violation:
+                heading = f"also {violation.invariant}, by {violation.object}"
+            key = _identity(violation, result)
+            if key in self._first_runs and violation.invariant in LIMIT_CHECKS:
+                # The figures are this run's own, and its cause may be too.
+                yield f"{heading}: {text.partition('. ')[0]}"
+                continue
+            if key in self._first_runs:
+                yield f"{heading}, as in the run of {self._first_runs[key]}"
+                continue
+            self._first_runs[key], has_news = run_title(result), True
+            yield from f"{heading}: {text}".split("\n")
+            crashes = crashes_behind(violation, result)
+            self._crashed.update(map(crash_key, crashes))
+            yield from _quoted(log_lines_of(crashes))
+        if has_news and result.violation:
+            yield from (with_names(line, result) for line in _circumstances(result))
+            yield f"replay: {replay}"
+
+
+def _identity(violation: Violation, result: Result) -> tuple[str, ...]:
+    """Return what two runs share if they show the same failure."""
+    # Two faults can lose data through different bugs, although the texts are alike.
+    if violation.invariant in DATA_CHECKS:
+        return violation.invariant, violation.object, result.name
+    # Times, counts and the generated names of pods differ between runs.
+    words = (word for word in violation.text.split() if not any(map(str.isdigit, word)))
+    return violation.invariant, violation.object, *words
+
+
+def _circumstances(result: Result) -> Iterator[str]:
+    if result.violation and result.violation.faults:
+        yield f"active faults: {'; '.join(result.violation.faults)}"
+    yield from (f"  {entry}" for entry in result.schedule.entries)
+    if result.repeats:
+        yield result.recurrence
+
+
+def _quoted(log_lines: Sequence[tuple[str, str]]) -> Iterator[str]:
+    return (f"  | {without_colours(line).rstrip()}" for _, line in log_lines)
+
+
+def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
+    """Return the notes about the load and the machine, the exemptions, and the counts of runs."""
+    lines = [*notes(results, rows), describe_exemptions(exemptions_of(results))]
+    for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
+        if runs := [result for result in results if bool(result.group) == is_sweep]:
+            passed = [run for run in runs if not run.violation]
+            text = f"{len(passed)} of {len(runs)} {noun} passed"
+            if down := sum(bool(outages(run)) for run in passed):
+                text += f", {down} of them with an outage"
+            lines.append(text)
+    return list(filter(None, lines))
+
+
+def worst_failed_run(results: Sequence[Result], rows: Sequence[Row]) -> Result | None:
+    """Return the run with the first failure of the verdict, if a run failed."""
+    return next((check.runs[0] for check in failed_checks(results, rows)), None)
+
+
+def verdict_screen(
+    results: Sequence[Result],
+    rows: Sequence[Row],
+    headline: str,
+    ending: Sequence[str],
+    columns: int | None = None,
+) -> list[str]:
+    """Return the headline, the findings and the ``ending``, of which no line is ever wrapped.
+
+    The lesser findings that do not fit on the screen come before the headline. Lines are wrapped
+    only if the terminal's ``columns`` are given, so that a log can be searched.
+    """
+
+    def wrapped(lines: Sequence[str]) -> list[str]:
+        return [part for line in lines for part in _wrap(line, columns)]
+
+    def height(lines: Sequence[str]) -> int:
+        return sum(math.ceil(len(line) / (columns or _SCREEN_COLUMNS)) or 1 for line in lines)
+
+    findings = findings_of(results, rows)
+    blocks = [wrapped(_finding_lines(finding)) for finding in findings.ranked]
+    top = wrapped([f"verdict: {headline}"])
+    if blocks and findings.ranked[0].title == headline:
+        top += blocks.pop(0)[len(wrapped([headline])) :]
+    single = findings.single_replicas
+    bottom = wrapped([single.title] if single else [])
+    remedies = wrapped([f"  {line}" for line in single.lines] if single else [])
+    unhurt = wrapped(findings.unhurt)
+    room = _SCREEN_LINES - height([*top, "", *bottom, *unhurt, "", *ending])
+    shown = len(blocks)
+    if sum(map(height, blocks)) > room:
+        room -= 1  # For the line that counts the rest.
+        while shown > 1 and sum(map(height, blocks[:shown])) > room:
+            shown -= 1
+    body = [line for block in blocks[:shown] for line in block]
+    above = []
+    if height([*body, *remedies]) <= room:
+        bottom += remedies
+    elif remedies:
+        above += ["single replicas:", *remedies]
+    if rest := blocks[shown:]:
+        body.append(f"and {counted(len(rest), 'more finding')}, above the verdict")
+        above[:0] = ["more findings:", *(line for block in rest for line in block)]
+    parts = (above, top, [*body, *bottom, *unhurt], ending)
+    return [line for part in parts if part for line in ("", *part)]
+
+
+def _finding_lines(finding: FindingText) -> list[str]:
+    log_lines = finding.log_lines
+    if check := finding.check:
+        printed_with_run = log_lines_of(crashes_behind(check.violation, check.runs[0]))
+        if set(log_lines) <= set(printed_with_run):
+            log_lines = log_lines[-1:]
+    lines = [f"  {line}" for line in finding.lines]
+    return [finding.title, *lines[:1], *_quoted(log_lines), *lines[1:]]
+
+
+def _wrap(line: str, columns: int | None) -> list[str]:
+    if columns is None or len(line) <= columns:
+        return [line]
+    return textwrap.wrap(
+        line, columns, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False
+    )

@@ -1,0 +1,175 @@
+"""The commands that ``chaos run`` prints for its user to type, and the files that they need."""
+
+import io
+import shlex
+import sys
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import click
+
+from kube_actors.cli.campaign_options import CampaignOptions
+from kube_actors.cli.chaos_plan import plan_words
+from kube_actors.cli.parameters import InputPath, is_given
+
+if TYPE_CHECKING:
+    from kube_actors.chaos import Result, Row
+    from kube_actors.faults import Schedule
+
+_PROGRAM: Final = ("kube-actors", "chaos", "run")
+_LIMIT_FLAGS: Final = ("--always", "--max-outage", "--max-errors", "--max-drain")
+_NARROWING: Final = ("schedule", "fault", "sweep_only")
+_PIPED_CHARACTERS_MAX: Final = 200
+"""A longer schedule would fill the screen, so a replay command reads it from a file."""
+_OUTAGE_LIMITS_S: Final = (30, 10, 1, 0)
+_MORE_RUNS: Final = 10
+
+
+class Step(NamedTuple):
+    """A command for the user to type, and what it is for."""
+
+    purpose: str
+    command: str
+
+
+class Commands:
+    """Writes commands that run as printed.
+
+    A pipe cannot be read again, so such input is copied to a private temporary directory. ``close``
+    removes that directory, unless a command needs it.
+
+    Attributes:
+        replays: The command that repeats each failed run, by the run's name.
+    """
+
+    def __init__(self, campaign: CampaignOptions, options: dict[str, Any]) -> None:
+        self._campaign, self._options = campaign, options
+        self.replays: dict[str, str] = {}
+        self._directory: Path | None = None
+        self._copies: dict[Path, Path] = {}
+        self._needed: set[Path] = set()
+
+    def close(self) -> None:
+        """Remove the temporary files that no command needs."""
+        for copy in set(self._copies.values()) - self._needed:
+            copy.unlink(missing_ok=True)
+        if self._directory and not self._needed:
+            self._directory.rmdir()
+
+    def copy_piped_input(self) -> None:
+        """Read each input that is a stream, so that it can be read again. Raises InputError."""
+        from kube_actors.serialization import STDIN, is_stream, read_bytes, write_private
+
+        def readable(path: Path) -> Path:
+            if path not in self._copies and (path == STDIN or is_stream(path)):
+                content = read_bytes(path)
+                self._copies[path] = self._temporary(f"input-{len(self._copies) + 1}")
+                write_private(self._copies[path], content)
+                if path == STDIN:  # Messages keep its name, and relative paths their meaning.
+                    sys.stdin = io.TextIOWrapper(io.BytesIO(content), encoding="utf-8")
+            return path if path == STDIN else self._copies.get(path, path)
+
+        for parameter in click.get_current_context().command.params:
+            name = str(parameter.name)
+            if isinstance(parameter.type, InputPath) and (given := self._options[name]):
+                is_many = isinstance(given, tuple)
+                self._options[name] = tuple(map(readable, given)) if is_many else readable(given)
+
+    def with_given_paths(self, message: str) -> str:
+        """Name the streams that the user gave, where a message names their copies."""
+        for given, copy in self._copies.items():
+            message = message.replace(str(copy), str(given))
+        return message
+
+    def notes(self) -> list[str]:
+        """Say where piped input was kept, since it may have secrets."""
+        return [
+            f"note: the input from {given} is kept in {copy}, for the commands printed here"
+            for given, copy in self._copies.items()
+            if copy in self._needed
+        ]
+
+    def replay(self, result: "Result", number: int, schedule: "Schedule") -> str:
+        """Return and keep the command that repeats the failure of the run with this ``number``."""
+        from kube_actors.serialization import output_kinds, write_attachment
+
+        # The limits did not apply to such a run, and would fail its replay for another reason.
+        is_series = schedule is result.series
+        is_of_limit = result.violation is None or result.violation.invariant.startswith("max-")
+        unused = _LIMIT_FLAGS if result.is_preparation or (is_series and not is_of_limit) else ()
+        words = [*plan_words(self._options, unused), "--seed", str(result.seed)]
+        words += ["--no-shrink", "--no-remedies", "--schedule"]
+        text, report = schedule.to_text(), self._campaign.report
+        line = text.replace("\n", "")
+        is_short = self._campaign.json or len(line) <= _PIPED_CHARACTERS_MAX
+        if report is None and is_short and "\\" not in line:  # Some shells' echo expands escapes.
+            command = f"echo {shlex.quote(line)} | {self._command([*words, '-'])}"
+        else:
+            stem = f"sweep-{number}" if result.group else f"seed-{result.seed}"
+            name = f"{stem}-series.json" if is_series else f"{stem}.json"
+            path = report / name if report else self._temporary(name)
+            path = write_attachment(path, text, output_kinds.SCHEDULE)
+            if report is None:
+                self._needed.add(path)
+            command = self._command([*words, str(path)])
+        self.replays[result.name] = command
+        return command
+
+    def next_step(self, results: "Sequence[Result]", rows: "Sequence[Row]") -> Step | None:
+        """Return the replay of the worst failure, or else this command with a useful option."""
+        from kube_actors import chaos
+
+        if run := chaos.worst_failed_run(results, rows):
+            return Step("replay the worst failure", self.replays[run.name])
+        if self._campaign.interrupted or not results:
+            return None
+        ranked = sorted(rows, key=lambda row: row.weakness.is_single_replica)
+        for row in ranked:
+            if (values := row.weakness.remedy.values) and row.helps is not False:
+                settings = [word for value in values for word in ("--set", value)]
+                return Step("test with the remedy", self._again(settings))
+        outage_s = next((row.weakness.outage_s for row in ranked if row.weakness.outage_s), 0)
+        if outage_s and self._options["max_outage"] is None:
+            limit_s = next(limit_s for limit_s in _OUTAGE_LIMITS_S if limit_s < outage_s)
+            return Step("make such an outage fail", self._again(["--max-outage", f"{limit_s}s"]))
+        if self._campaign.report is None and not chaos.headline(results, rows)[1]:
+            return Step("see timelines and logs", self._again(["--report", "chaos-report"]))
+        if any(map(is_given, _NARROWING)):
+            return Step("try the other faults too", self._again([], _NARROWING))
+        first = max(result.seed for result in results) + 1
+        more = ["--seed", str(first), "--runs", str(_MORE_RUNS), "--no-sweep"]
+        replaced = ("seed", "seeds", "runs", "sweep")
+        return Step("try more combinations of faults", self._again(more, replaced))
+
+    def _again(self, more: Sequence[str], without: Collection[str] = ()) -> str:
+        """Return the current command with ``more`` words, and ``without`` some parameters."""
+        return self._command([*self._given_words(without), *more])
+
+    def _given_words(self, without: Collection[str]) -> Iterator[str]:
+        context = click.get_current_context()
+        values = context.params | self._options
+        for parameter in context.command.params:
+            name = str(parameter.name)
+            if name in without or not is_given(name):
+                continue
+            flag, given = parameter.opts[0], values[name]
+            if isinstance(given, bool):
+                yield flag if given else parameter.secondary_opts[0]
+                continue
+            for value in given if isinstance(given, tuple) else [given]:
+                yield flag
+                yield str(value).removesuffix(".0") if isinstance(value, float) else str(value)
+
+    def _command(self, words: Sequence[str]) -> str:
+        """Join the words, with a lasting copy in place of each stream."""
+        copies = {str(given): copy for given, copy in self._copies.items()}
+        copies |= {str(copy): copy for copy in self._copies.values()}
+        self._needed |= {copies[word] for word in words if word in copies}
+        return shlex.join([*_PROGRAM, *(str(copies.get(word, word)) for word in words)])
+
+    def _temporary(self, name: str) -> Path:
+        if self._directory is None:
+            self._directory = Path(mkdtemp(prefix="kube-actors-replay-"))
+        return self._directory / name

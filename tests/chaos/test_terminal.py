@@ -1,0 +1,132 @@
+"""The output of a chaos test ends with a verdict that fits on a screen, and repeats no finding."""
+
+import math
+
+import pytest
+from attrs import evolve
+
+from kube_actors import chaos, faults
+from kube_actors.chaos.plan import Application, Page, Visit, Workload
+from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.report.causes import Remedy, Weakness
+from kube_actors.invariants import Violation
+from tests.chaos.judge.records import WEB, ended, injected
+
+DEPLOYMENT = "deployment/default/web"
+LABELS = {f"app.kubernetes.io/{key}": "web" for key in ("instance", "name", "managed-by")}
+WORKLOAD = Workload(
+    {
+        "kind": "Deployment",
+        "metadata": {"namespace": "default", "name": "web"},
+        "spec": {"template": {"metadata": {"labels": LABELS}}},
+    }
+)
+POD_KILL = faults.PodKill(f"1 of {WORKLOAD.selector}")
+TITLE = f"pod-kill 1 of pods in {DEPLOYMENT}"
+LOG = ("opening <data>", "fatal: the lock is held")
+
+
+def run(fault=POD_KILL, **fields):
+    result = chaos.Result(
+        0,
+        faults.Schedule([faults.Entry(1, fault)]),
+        injected=[(1, 1, str(fault))],
+        hits=[injected(fault).hit],
+        group=fault.name,
+        application=Application({DEPLOYMENT: WORKLOAD}, {WEB: (DEPLOYMENT,)}),
+        traffic={WEB: Traffic.of((), 9, 1, {})},
+        pod_logs=[(2, "web-0/main", "started")],
+    )
+    return evolve(result, **fields)
+
+
+def stuck(fault=POD_KILL, time_s=90, log=LOG):
+    text = f"it is not ready after {time_s} s; its last lines: {' | '.join(log)}"
+    violation = Violation("recovery", text, time_s, object=DEPLOYMENT, faults=(str(fault),))
+    return run(fault, violation=violation, crashes=[ended(5, workload=DEPLOYMENT, lines=log)])
+
+
+def single_replica(name, result):
+    weakness = Weakness(f"service/default/{name}", "outage", "kill node/a", "1 replica")
+    remedy = Remedy("replicas: 2")
+    return chaos.Row(weakness._replace(remedy=remedy, outage_s=400, is_single_replica=True), result)
+
+
+def screen(results, rows, columns=None):
+    headline, _ = chaos.headline(results, rows)
+    return chaos.verdict_screen(results, rows, headline, ["next:", "  " + "x" * 150], columns)
+
+
+def test_a_failure_is_printed_in_full_once_unless_its_log_differs():
+    log = chaos.RunLog()
+    first = log.lines(stuck(), "again")
+    assert first[:4] == [
+        f"{TITLE}: FAILED",
+        f"recovery: violated at 90.000 s by {DEPLOYMENT}: it is not ready after 90 s",
+        *(f"  | {line}" for line in LOG),
+    ]
+    assert first[-1] == "replay: again"
+    assert log.lines(stuck(faults.Drain("node/a"), 95), "again")[1:] == [
+        f"recovery: violated at 95.000 s by {DEPLOYMENT}, as in the run of {TITLE}"
+    ]
+    assert "  | no space" in log.lines(stuck(faults.Kill("node/a"), log=("no space",)), "again")
+
+
+def test_each_loss_of_data_has_its_own_replay():
+    log, lost = chaos.RunLog(), Violation("lost-writes", "1 write was lost", object=WEB)
+    for fault in (POD_KILL, faults.Kill("node/a")):
+        assert log.lines(run(fault, violation=lost), "again")[-1] == "replay: again"
+
+
+def test_a_failed_check_comes_before_the_single_replicas_which_share_a_line():
+    exceeded = [Violation("max-outage", "too long", object=f"service/default/{n}") for n in "ab"]
+    down = run(faults.Kill("node/a"), violation=exceeded[0], further_violations=exceeded[1:])
+    results = [down, stuck()]
+    rows = [single_replica(name, down) for name in "ab"]
+    assert screen(results, rows)[1:-3] == [
+        "verdict: 2 of 2 runs failed (recovery, max-outage); 1 container crashed; "
+        "2 single replicas had an outage of up to 400 s",
+        "",
+        f"FAILED recovery of deployment/web under {TITLE}",
+        "  it is not ready after 90 s",
+        "  | fatal: the lock is held",
+        "FAILED max-outage of single replicas: a, b; down for up to 400 s, under kill node/a",
+        "  remedy for a, b: replicas: 2 (untried)",
+    ]
+    assert chaos.worst_failed_run(results, rows) is results[1]
+
+
+@pytest.mark.parametrize("columns", [None, 60])
+def test_findings_that_do_not_fit_on_the_screen_come_before_the_verdict(columns):
+    result = stuck()
+    causes = [f"cause-{number} {'and so on ' * 12}" for number in range(12)]
+    rows = [chaos.Row(Weakness(WEB, "drain", "drain", cause), result) for cause in causes]
+    lines = screen([result], [single_replica("db", result), *rows], columns)
+    start = next(index for index, line in enumerate(lines) if line.startswith("verdict:"))
+    assert 18 < sum(math.ceil(len(line) / (columns or 100)) or 1 for line in lines[start:]) < 24
+    assert all("\n".join(lines).count(f"cause-{n} ") == 1 for n in range(12))
+    assert {"FAILED", "single"} <= {line.partition(" ")[0] for line in lines[start:]}
+    assert lines[-1] == "  " + "x" * 150
+
+
+def test_the_page_opens_with_the_findings_and_no_report_has_a_selector(tmp_path):
+    result = evolve(stuck(), warnings=[f"{POD_KILL}: the machine was slow"])
+    page = chaos.write_report([result], {result.name: "again"}, tmp_path).read_text("utf-8")
+    body = page[page.index("</header>") :]
+    first = body[: body.index("</section>")]
+    assert f"FAILED recovery of deployment/web under {TITLE}" in first
+    assert '<pre class="quote">opening &lt;data&gt;\nfatal: the lock is held</pre>' in first
+    assert "not recovered" in body
+    assert "<summary>Notes on the load" in body[: body.index("the machine was slow")]
+    for name in ("report.html", "junit.xml", "run-0.log"):
+        text = (tmp_path / name).read_text("utf-8")
+        assert (TITLE in text, "app.kubernetes.io" in text) == (True, False)
+    assert WORKLOAD.selector in chaos.finding_of(result, "again").details[0]
+
+
+@pytest.mark.parametrize(("statuses", "is_green"), [({502}, False), ({404}, False), ({200}, True)])
+def test_a_service_that_gave_only_errors_gets_no_green_headline(statuses, is_green):
+    result = run(visits={WEB: Visit((Page("/", usual_statuses=frozenset(statuses)),))})
+    rows = chaos.worst_rows([result])
+    assert chaos.headline([result], rows)[1] == is_green
+    assert ("web: no request failed" in screen([result], rows)) == is_green
