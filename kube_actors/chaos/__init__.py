@@ -43,6 +43,7 @@ from kube_actors.chaos.search import (
     run_seeds,
     run_sweep,
     try_remedies,
+    with_chart_values,
 )
 
 __all__ = [
@@ -75,6 +76,7 @@ __all__ = [
     "total_evidence",
     "try_remedies",
     "unused_faults",
+    "with_chart_values",
     "worst_rows",
     "write_report",
 ]

@@ -38,5 +38,6 @@ PLOT = FileKind(
     rb'<\?xml.*<g id="figure_1">|\x89PNG.*Software\0Matplotlib|%PDF-1.\d\n%\xac\xdc \xab\xba',
 )
 RUN_LOGS = FileKind("the logs of a chaos run", rb"# The logs of a chaos run: ")
+RUN_RECORD = FileKind("the record of a chaos run", rb"\x1f\x8b\x08\x08.{6}kube-actors-record")
 LOG_DIGESTS = FileKind("a list of logs", rb"# The logs that kube-actors wrote")
 AUDIT_LOG = FileKind("an audit log", rb'.*"auditID"')

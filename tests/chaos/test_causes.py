@@ -5,6 +5,8 @@ import math
 import pytest
 
 from kube_actors import chaos, faults
+from kube_actors.chaos.judge.causes import Signal, diagnose, signals_of
+from kube_actors.chaos.judge.causes.obstacles import find_obstacles
 from kube_actors.chaos.plan.application import (
     READY,
     STARTING,
@@ -14,15 +16,14 @@ from kube_actors.chaos.plan.application import (
     Workload,
 )
 from kube_actors.chaos.plan.experiments import sweep
-from kube_actors.chaos.record.events import Hit, Holdup
+from kube_actors.chaos.record.events import Hit, Holdup, Injection
+from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
-from kube_actors.chaos.report.causes import remedies
-from kube_actors.chaos.report.causes.attribution import label, needed_faults
-from kube_actors.chaos.report.causes.diagnosis import diagnose
-from kube_actors.chaos.report.causes.hazards import find_hazards
-from kube_actors.chaos.report.causes.obstacles import explain, obstacles_of
-from kube_actors.chaos.report.causes.signals import read_signals
-from kube_actors.chaos.report.result import Result, Signal
+from kube_actors.chaos.report import remedies
+from kube_actors.chaos.report.causes.settings import quote
+from kube_actors.chaos.report.causes.weaknesses import label, weaknesses_of
+from kube_actors.chaos.report.hazards import find_hazards
+from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.search.moves import kills_after_moves
 from tests.chaos.test_verdict import SLEEP, SLOW, app, plan_of
 
@@ -38,7 +39,8 @@ HARD = {
 
 def application(nodes="ab", budgets=(), **fields):
     """Return an application with one workload, which has a pod on each of ``nodes``."""
-    obj = app("web", len(nodes), **fields)[0]
+    obj = app("web", len(nodes), **{"strategy": {}} | fields)[0]
+    obj["spec"]["template"]["spec"].setdefault("terminationGracePeriodSeconds", 30)
     obj["metadata"]["namespace"] = "default"
     pods = [
         {
@@ -63,10 +65,16 @@ def states(nodes):
     )
 
 
-def result_of(found, changes, hits=(), **fields):
+def record_of(found, changes, hits=(), **fields):
     timeline = [(time_s, states(nodes)) for time_s, nodes in changes.items()]
-    pods = dict.fromkeys(found.workloads, timeline)
-    return Result(0, application=found, pods=pods, hits=list(hits), end_s=200, **fields)
+    pods, injections = dict.fromkeys(found.workloads, timeline), tuple(map(Injection, hits))
+    return Record(0, application=found, pods=pods, injections=injections, end_s=200, **fields)
+
+
+def result_of(found, changes, hits=(), **fields):
+    record = record_of(found, changes, hits, **fields)
+    fields |= {"diagnoses": tuple(diagnose(record, ())), "end_s": record.end_s}
+    return Result(0, application=found, pods=record.pods, hits=list(hits), **fields)
 
 
 def kill(node, begin_s, end_s):
@@ -86,7 +94,7 @@ def kill(node, begin_s, end_s):
         ("Killing", "Container main failed liveness probe", "periodSeconds: 2", "add a startup"),
         ("Unhealthy", "Liveness probe failed", "livenessProbe: {periodSeconds: 2}", "add a"),
         ("Unhealthy", "Liveness probe failed: statuscode: 404", "livenessProbe", "correct its"),
-        ("FailedNovelty", "it is unheard of", "pod/web-0 (it is unheard of)", ""),
+        ("FailedMount", "no such secret", "pod/web-0 (no such secret)", ""),
     ],
 )
 def test_a_signal_is_quoted_with_its_field(reason, message, field, advice):
@@ -98,7 +106,8 @@ def test_a_signal_is_quoted_with_its_field(reason, message, field, advice):
     volume = {"name": "v", "persistentVolumeClaim": {"claimName": "data"}}
     pod = {"topologySpreadConstraints": [HARD], "volumes": [volume]}
     signal = Signal(WEB, "pod/default/web-0", reason, message, 0, math.inf)
-    found = explain(signal, application(container=container, pod=pod))
+    (obstacle,) = find_obstacles(Record(0), [signal])
+    found = quote(obstacle, application(container=container, pod=pod))
     assert message in found.text
     assert field in found.text
     assert found.advice.startswith(advice)
@@ -112,23 +121,8 @@ def test_an_event_lasts_until_its_pod_is_ready(changes, end_s):
         "type": "Warning",
         "reason": "FailedMount",
     }
-    (signal,) = read_signals({"events": [event]}, result_of(application(), changes).pods, 0)
+    (signal,) = signals_of(record_of(application(), changes, objects={"events": [event]}))
     assert (signal.workload, signal.begin_s, signal.end_s) == (WEB, 10, end_s)
-
-
-@pytest.mark.parametrize(
-    ("changes", "was_held", "under"),
-    [
-        ({0: "ab", 5: "Ab"}, False, "pod-kill + kill node/b"),
-        ({0: "ab", 5: "Ab", 9: "ab"}, False, "kill node/b"),
-        ({0: "ab", 5: "Ab", 9: "ab"}, True, "kill node/c + kill node/b"),
-    ],
-)
-def test_an_outage_names_each_fault_that_it_needed_and_no_other(changes, was_held, under):
-    first = Hit(5, 5, faults.PodKill("pod/web-0"), ("pod/default/web-0",))
-    result = result_of(application(), changes, [first, kill("c", 10, 90), kill("b", 20, 90)])
-    needed = needed_faults(result, (WEB,), 20, 40, was_held=was_held)
-    assert label(result, (WEB,), needed) == under
 
 
 @pytest.mark.parametrize(
@@ -144,7 +138,7 @@ def test_a_lost_majority_and_an_exceeded_budget_are_reported(nodes, kind, harms)
     budget = {"kind": "Budget", "metadata": {"name": "b"}, "spec": {}, "status": status}
     changes = {0: nodes, 51: nodes.replace("a", "A"), 100: nodes}
     result = result_of(application(nodes, [budget], kind=kind), changes, [kill("a", 1, 100)])
-    causes = "".join(found.cause for found in diagnose(result))
+    causes = "".join(found.cause for found in weaknesses_of(result))
     assert [harm for harm in ("no majority", "budget") if harm in causes] == harms
 
 
@@ -163,7 +157,9 @@ def test_a_budget_that_holds_a_drain_is_explained_by_its_condition(reason, cause
     }
     drain = Hit(1, 121, faults.Drain("node/a"), ("node/a",))
     holdups = {WEB: Holdup("drain node/a", 120, "refused")}
-    (found,) = diagnose(result_of(application("ab", [budget]), {0: "ab"}, [drain], holdups=holdups))
+    (found,) = weaknesses_of(
+        result_of(application("ab", [budget]), {0: "ab"}, [drain], holdups=holdups)
+    )
     assert cause in found.cause
     assert remedy in found.remedy.text
 
@@ -194,7 +190,9 @@ def test_a_spread_is_not_advised_where_a_drain_would_undo_it():
     drain = Hit(1, 20, faults.Drain("node/a"), ("node/a",))
     changes = {0: "abc", 9: "bbc", 80: "BBc", 150: "bbc"}
     found = application("abc", kind="StatefulSet")
-    (weakness,) = diagnose(result_of(found, changes, [drain, kill("b", 30, 150)], group="moved"))
+    (weakness,) = weaknesses_of(
+        result_of(found, changes, [drain, kill("b", 30, 150)], group="moved")
+    )
     assert weakness.under == "drain node/a + kill node/b"
     assert weakness.remedy.text.startswith("run it in more than 3 nodes")
 
@@ -279,7 +277,7 @@ def test_a_rollout_that_preempts_another_workload_is_its_cause():
         [high, *urgent, *app("web", container=big)],
         faults.RolloutRestart("deployment/default/urgent"),
     )
-    (found,) = (w for w in diagnose(chaos.run_once(plan, 0)) if w.outage_s > 1)
+    (found,) = (w for w in weaknesses_of(chaos.run_once(plan, 0)) if w.outage_s > 1)
     assert found.subject == "service/default/web"
     assert found.under == "rollout-restart deployment/default/urgent"
     assert "deployment/default/urgent has priorityClassName: high" in found.cause
@@ -290,8 +288,11 @@ def test_a_restart_by_a_probe_that_gets_404_is_not_given_more_time():
     unhealthy = killing._replace(
         reason="Unhealthy", message="Liveness probe failed: statuscode: 404"
     )
-    (found,) = obstacles_of([killing, unhealthy], application(), [WEB])
-    assert found.advice == "correct its liveness probe, whose request gets status 404"
+    (found,) = find_obstacles(Record(0), [killing, unhealthy])
+    assert (
+        quote(found, application()).advice
+        == "correct its liveness probe, whose request gets status 404"
+    )
 
 
 @pytest.mark.parametrize(
@@ -310,5 +311,5 @@ def test_a_label_keeps_the_sides_of_a_fault_apart(fault, text):
 def test_a_cause_that_counts_some_of_the_failed_requests_gives_the_total_too():
     failed = dict.fromkeys(range(0, 8, 2), Failure("timed out", 2)) | {9: Failure("were reset", 2)}
     traffic = {"service/default/web": Traffic.of((WEB,), 20, 1, failed)}
-    (found,) = diagnose(result_of(application(), {0: "ab"}, traffic=traffic))
+    (found,) = weaknesses_of(result_of(application(), {0: "ab"}, traffic=traffic))
     assert found.cause == "4 of 20 requests timed out (5 failed in all)"

@@ -6,7 +6,7 @@ import pytest
 from kube_actors import chaos, faults
 from kube_actors.api.storage import DISK_PROVISIONER, LOCAL_PROVISIONER, PROVISIONED_BY
 from kube_actors.chaos.record.traffic import NO_LOCAL_POD, NOT_LISTENING
-from kube_actors.chaos.report.causes.hazards import _attachment
+from kube_actors.chaos.report.hazards import _attachment
 from kube_actors.chaos.run.dialer import Backend
 from kube_actors.chaos.run.node_balancer import NodeBalancer
 from kube_actors.chaos.run.storage import volume_kind

@@ -12,7 +12,7 @@ from kube_actors.chaos.plan.experiments import combination, sweep
 from kube_actors.chaos.record.events import Hit, Injection, NoDisks
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
-from kube_actors.chaos.report.causes.dependencies import find_dependencies
+from kube_actors.chaos.report.dependencies import find_dependencies
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import spared_volumes
 from kube_actors.chaos.search.seeds import conclude

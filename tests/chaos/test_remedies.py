@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.chaos.plan.application import Workload
-from kube_actors.chaos.report.causes.remedies import sleep_before_stop
+from kube_actors.chaos.report.remedies import sleep_before_stop
 
 
 def hook(script):

@@ -6,14 +6,13 @@ import anyio
 import pytest
 from attrs import evolve
 
-from kube_actors import chaos, faults
+from kube_actors import chaos
 from kube_actors.chaos.record import Read, WriteHistory
-from kube_actors.chaos.report.causes.attribution import needed_faults
 from kube_actors.chaos.run import logs
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers import Write
 from tests.campaign.report.test_reports import in_chromium
-from tests.chaos.judge.records import NODE, PLAN, POD, WEB, down, injected, reads, record
+from tests.chaos.judge.records import PLAN, POD, WEB, down, reads, record
 from tests.chaos.test_verdict import chaos_run
 
 LINES = tuple((at / 100, "web-0/main", f"line {at}") for at in range(-3000, 30_000))
@@ -130,12 +129,6 @@ def test_a_limit_that_had_only_excluded_services_says_so():
     result = conclude(PLAN, record(excluded=(WEB,)))
     with pytest.raises(ValueError, match="--exclude"):
         chaos.require_checked(chaos.Limits(outage_s=1), [result])
-
-
-def test_a_held_outage_beside_a_fault_of_another_node_is_attributed_once():
-    hit = injected(faults.Pause(NODE), 1, 9)
-    result = conclude(PLAN, record(injections=(hit,)))
-    assert needed_faults(result, (), 2, 5, was_held=True) == [hit.hit]
 
 
 def test_the_row_of_a_loss_without_an_outage_has_the_run_that_lost():

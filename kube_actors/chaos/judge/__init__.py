@@ -23,7 +23,7 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
-from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES, without_own_events
+from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
@@ -44,7 +44,6 @@ __all__ = [
     "Stall",
     "Starvation",
     "CLUSTER_NOTICES",
-    "without_own_events",
     "StuckRollout",
     "SMALL_CLUSTER",
     "Trouble",

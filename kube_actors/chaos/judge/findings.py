@@ -5,6 +5,7 @@ from typing import Literal
 from attrs import frozen
 
 from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.causes import Diagnosis
 from kube_actors.chaos.plan import PodState
 from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit
@@ -174,6 +175,7 @@ class RunVerdict:
         starved: The outages that waits for a processor have lengthened.
         is_history_undecided: True if the pods logged a history that could not be judged.
         reads: What the reads during the faults showed, if one succeeded.
+        diagnoses: The harms that the run did, whether or not they are findings, and their causes.
     """
 
     findings: tuple[RunFinding, ...]
@@ -185,6 +187,7 @@ class RunVerdict:
     starved: tuple[Starvation, ...]
     is_history_undecided: bool
     reads: ReadAudit | None = None
+    diagnoses: tuple[Diagnosis, ...] = ()
 
 
 Observations = list[RunFinding | Exempted]

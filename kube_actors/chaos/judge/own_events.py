@@ -1,5 +1,6 @@
 """Tells the Events that our own cluster or our own fault caused from those of the application."""
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
@@ -10,31 +11,57 @@ from kube_actors.chaos.record import Hit, Record
 CLUSTER_NOTICES: Final = ("NotEnforced", "ServicesUnreachable")
 """The reasons of Events that tell of a limit of this cluster, which no real cluster reports."""
 _PROBE_LAG_S: Final = 10.0
-"""A probe that began during a pause may end this much later."""
+"""A probe that began during a fault may end this much later."""
+_AGAINST_PROBES: Final = ("process", "network", "http")
+_PROBE_FAULTS: Final = ("unready", "pod-failure", "slow-start")
 
 
 def without_own_events(record: Record) -> Objects:
     """Return a run's objects with only those Events that say something about the application."""
-    events = [
-        event
-        for event in record.objects.get("events", ())
-        if event.get("reason") not in CLUSTER_NOTICES
-        if not any(is_probe_under_pause(event, hit, record.epoch_s) for hit in record.hits)
-    ]
+    nodes = {p.name: p.node for each in record.pods.values() for _, pods in each for p in pods}
+
+    def is_ours(event: Object) -> bool:
+        if event.get("reason") in CLUSTER_NOTICES:
+            return True
+        pod = pod_of(event)
+        hits = [hit for hit in record.hits if _fails_probes(hit, pod, nodes.get(pod, ""))]
+        return _is_of_probe(event) and _is_within(event, hits, record.epoch_s)
+
+    events = [event for event in record.objects.get("events", ()) if not is_ours(event)]
     return {**record.objects, "events": events}
+
+
+def _fails_probes(hit: Hit, pod: str, node: str) -> bool:
+    """Check whether a fault keeps a correct program in this pod from answering its probes."""
+    fault = hit.fault
+    is_aimed = pod in hit.targets or node in hit.targets
+    is_able = fault.name in _PROBE_FAULTS or (
+        fault.spec.group in _AGAINST_PROBES and fault.spec.lasting
+    )
+    return is_aimed and is_able and not hit.has_two_sides
+
+
+def _is_of_probe(event: Object) -> bool:
+    return event.get("reason") in ("Unhealthy", "Killing") and "probe" in event.get("message", "")
+
+
+def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
+    """Check whether an Event's first and last report in this run were each during some fault."""
+    created = event["metadata"]["creationTimestamp"]
+    stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))
+    first_s, last_s = (datetime.fromisoformat(stamp).timestamp() - epoch_s for stamp in stamps)
+    # A timestamp has whole seconds. An Event that repeats keeps the first time of an earlier run.
+    times_s = [last_s] if first_s < -1 else [first_s, last_s]
+    return all(
+        any(hit.begin_s - 1 <= time_s <= hit.end_s + _PROBE_LAG_S for hit in hits)
+        for time_s in times_s
+    )
 
 
 def is_probe_under_pause(event: Object, hit: Hit, epoch_s: float) -> bool:
     """Check whether an Event tells only of probes that failed while this fault froze their pod."""
-    reason, message = event.get("reason"), event.get("message", "")
-    is_of_probe = reason in ("Unhealthy", "Killing") and "probe" in message
-    if hit.fault.name != "pause" or not is_of_probe or pod_of(event) not in hit.targets:
-        return False
-    created = event["metadata"]["creationTimestamp"]
-    stamps = (event.get(key) or created for key in ("firstTimestamp", "lastTimestamp"))
-    times_s = (datetime.fromisoformat(stamp).timestamp() - epoch_s for stamp in stamps)
-    # A timestamp has whole seconds.
-    return all(hit.begin_s - 1 <= time_s <= hit.end_s + _PROBE_LAG_S for time_s in times_s)
+    is_paused = hit.fault.name == "pause" and pod_of(event) in hit.targets
+    return is_paused and _is_of_probe(event) and _is_within(event, [hit], epoch_s)
 
 
 def pod_of(event: Object) -> str:

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
+from kube_actors.chaos.judge.causes import diagnose
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
     FAILED_JOB,
@@ -84,6 +85,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         tuple(find_starvation(record)),
         is_history_undecided=bool(record.history) and not model,
         reads=reads,
+        diagnoses=tuple(diagnose(record, crashes)),
     )
 
 

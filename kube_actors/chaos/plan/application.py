@@ -89,6 +89,16 @@ class Workload:
         return math.ceil(share) if self.kind == "DaemonSet" else math.floor(share)
 
     @property
+    def lost_node_s(self) -> float | None:
+        """The time for which its pods tolerate a lost node: infinite, or None if they do not."""
+        for found in self.pods[0]["spec"].get("tolerations", ()):
+            has_key = found.get("key", "") in ("", "node.kubernetes.io/unreachable")
+            if has_key and found.get("effect", "") in ("", "NoExecute"):
+                duration_s = found.get("tolerationSeconds")
+                return math.inf if duration_s is None else float(duration_s)
+        return None
+
+    @property
     def selector(self) -> str:
         """The target selector of its pods."""
         if self.kind == "Pod":

@@ -34,6 +34,7 @@ from kube_actors.chaos.record.events import (
     Withheld,
     WriteHistory,
 )
+from kube_actors.chaos.record.files import read_record, write_record
 from kube_actors.chaos.record.record import PodTimeline, Record
 from kube_actors.chaos.record.traffic import (
     NO_ENDPOINT,
@@ -93,4 +94,6 @@ __all__ = [
     "UnreadWorkload",
     "Withheld",
     "WriteHistory",
+    "read_record",
+    "write_record",
 ]

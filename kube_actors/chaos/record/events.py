@@ -8,7 +8,7 @@ from attrs import Factory, frozen
 from kube_actors.api import Object
 from kube_actors.chaos.plan import PodState, Probe
 from kube_actors.checkers import Write
-from kube_actors.faults import Entry, Fault
+from kube_actors.faults import Entry, Fault, Partition
 from kube_actors.invariants import Violation
 
 # -- faults
@@ -21,6 +21,12 @@ class Hit(NamedTuple):
     end_s: float
     fault: Fault
     targets: tuple[str, ...]
+
+    @property
+    def has_two_sides(self) -> bool:
+        """True for a fault between two parties, both of which the others can still reach."""
+        is_split = isinstance(self.fault, Partition) and len(self.fault.targets) > 1
+        return is_split or bool(getattr(self.fault, "peers", ()))
 
 
 @frozen

@@ -40,6 +40,7 @@ class Record:
         title: The experiment's name, if it has one.
         series: If the application had faults in earlier runs: those and this run's, from its start.
         groups: The pods that replicated among themselves before the faults.
+        links: The other workloads with whose pods each workload's pods exchanged packets then.
         addresses: The name of the pod or Service that had each IP address.
         epoch_s: The Unix time of time 0.
         stop: What ended the run early, if anything did.
@@ -79,6 +80,7 @@ class Record:
     title: str = ""
     series: Schedule | None = None
     groups: tuple[Group, ...] = ()
+    links: Mapping[str, tuple[str, ...]] = Factory(dict)
     addresses: Mapping[str, str] = Factory(dict)
     end_s: float = 0.0
     epoch_s: float = 0.0
@@ -126,6 +128,12 @@ class Record:
     def hits(self) -> list[Hit]:
         """The injected faults, in order."""
         return [injection.hit for injection in self.injections]
+
+    @property
+    def sole_fault(self) -> Hit | None:
+        """The one fault that the run tries. In the sweep, the faults before it only move pods."""
+        is_sole = len(self.injections) == 1 or (self.injections and self.group)
+        return self.hits[-1] if is_sole and not self.is_preparation else None
 
     def is_scripted(self, pod: Object, image: str) -> bool:
         """Check whether an image of a pod runs no program."""

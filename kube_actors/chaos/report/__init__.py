@@ -3,8 +3,8 @@
 All outputs are made from one ``Result`` for each run. Nothing here decides whether a run passes.
 """
 
-from kube_actors.chaos.report.causes import Remedy, as_written
 from kube_actors.chaos.report.page import finding_of, total_evidence, write_report
+from kube_actors.chaos.report.remedies import Remedy, as_written
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, compared, patches_of, worst_rows
 from kube_actors.chaos.report.summary import (

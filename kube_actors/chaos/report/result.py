@@ -3,30 +3,16 @@
 from collections import Counter
 from typing import NamedTuple
 
-from attrs import Factory, define
+from attrs import Factory, define, field
 
 from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.causes import Diagnosis, Signal, pods_at
 from kube_actors.chaos.plan import Application, Group, PodState, Visit
-from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Traffic
+from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Record, Traffic
 from kube_actors.checkers import ReadAudit, Write, WriteAudit
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
-
-
-class Signal(NamedTuple):
-    """An Event or a condition of ``object``, from its first report until the workload moved on.
-
-    ``end_s`` is infinite if the workload never did. ``by`` is the pod that the message refers to.
-    """
-
-    workload: str
-    object: str
-    reason: str
-    message: str
-    begin_s: float
-    end_s: float
-    by: str = ""
 
 
 class Hazard(NamedTuple):
@@ -83,6 +69,8 @@ class Result:
         outdated_images: For each image of which Docker or Podman may have a newer build, why.
         has_skipped: True if the clock could jump over idle time.
         visits: What the load sent to each Service that runs a program, and has no probe or writes.
+        diagnoses: The harms that the run did, and their causes.
+        record: All that the run observed, for saving with the report.
     """
 
     seed: int
@@ -129,6 +117,8 @@ class Result:
     has_skipped: bool = False
     outdated_images: dict[str, str] = Factory(dict)
     visits: dict[str, Visit] = Factory(dict)
+    diagnoses: tuple[Diagnosis, ...] = ()
+    record: Record | None = field(default=None, eq=False, repr=False)
 
     @property
     def violations(self) -> list[Violation]:
@@ -153,8 +143,4 @@ class Result:
 
     def pods_at(self, workloads: tuple[str, ...], time_s: float) -> list[PodState]:
         """Return the pods that these workloads had just before a time."""
-        found: list[PodState] = []
-        for changes in (self.pods[name] for name in workloads):
-            earlier = (pods for at_s, pods in reversed(changes) if at_s < time_s)
-            found += next(earlier, changes[0][1])
-        return found
+        return pods_at(self.pods, workloads, time_s)

@@ -10,8 +10,9 @@ from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge import RESTART
 from kube_actors.chaos.record import WAITED
-from kube_actors.chaos.report.causes import Kind, Remedy, Weakness, diagnose
+from kube_actors.chaos.report.causes import Kind, Weakness, weaknesses_of
 from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.chaos.report.result import Result
 
 _OUTAGES: Final = ("outage", "strategy")
@@ -39,7 +40,11 @@ class Row:
     def to_data(self) -> dict[str, Any]:
         """Return the row as JSON data."""
         remedy = self.weakness.remedy
-        more = {"remedy": remedy.text, "patch": remedy.patch, "run": self.result.name}
+        more: dict[str, Any] = {
+            "remedy": remedy.text,
+            "patch": remedy.patch,
+            "run": self.result.name,
+        }
         more |= {"values": list(remedy.values), "tried": self.helps is not None}
         data = self.weakness._asdict()
         del data["signals"], data["gist"], data["is_single_replica"]
@@ -51,7 +56,7 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
     found: dict[str, list[Row]] = {}
     for result in results:
         hidden = twins(result)
-        for weakness in diagnose(result):
+        for weakness in weaknesses_of(result):
             if weakness.subject in hidden and weakness.failed:
                 continue
             weakness = weakness._replace(subject=hidden.get(weakness.subject, weakness.subject))
@@ -149,7 +154,7 @@ def compared(row: Row, reruns: Sequence[Result]) -> Row:
         if not outage_s and (failed := max(found.failed for found in traffic)):
             after += f", {failed:,} fail"
     elif before.kind in ("drain", "rollout", "margin"):
-        weaknesses = (found for run in reruns for found in diagnose(run))
+        weaknesses = (found for run in reruns for found in weaknesses_of(run))
         helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
         after = "it finishes" if helps else "it does not finish"
         if before.kind == "margin":

@@ -6,7 +6,7 @@ from typing import Final
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Group, Page, short_name
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.causes import find_dependencies
+from kube_actors.chaos.report.dependencies import find_dependencies
 from kube_actors.chaos.report.phrases import describe_crash, describe_reads, last_lines, seconds
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row, twins

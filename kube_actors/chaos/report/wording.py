@@ -25,8 +25,8 @@ from kube_actors.chaos.judge import (
     UnusableClient,
     WrongHistory,
     WrongWrites,
-    without_own_events,
 )
+from kube_actors.chaos.judge.causes import signals_of
 from kube_actors.chaos.plan import (
     DEFAULT_CLASS,
     READY,
@@ -56,12 +56,8 @@ from kube_actors.chaos.record import (
     Unloaded,
     UnreadWorkload,
 )
-from kube_actors.chaos.report.causes import (
-    describe_state,
-    find_hazards,
-    read_signals,
-    why_not_ready,
-)
+from kube_actors.chaos.report.causes import describe_state, why_not_ready
+from kube_actors.chaos.report.hazards import find_hazards
 from kube_actors.chaos.report.phrases import (
     describe_crash,
     describe_reads,
@@ -140,7 +136,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         },
         set_up_error=set_up_error,
         event_lines=event_lines(record.objects.get("events", ()), record.epoch_s),
-        signals=read_signals(without_own_events(record), record.pods, record.epoch_s),
+        signals=signals_of(record),
         is_preparation=record.is_preparation,
         further_violations=violations[1:],
         exempted=list(verdict.exempted),
@@ -155,6 +151,8 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         sent=record.writes.writes[record.writes.earlier :] if record.writes else (),
         has_skipped=record.has_skipped,
         visits=dict(record.visits),
+        diagnoses=verdict.diagnoses,
+        record=record,
     )
 
 

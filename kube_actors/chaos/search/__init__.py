@@ -3,6 +3,7 @@
 It makes the sweep and the seeds, repeats and minimizes failures, and tries the remedies.
 """
 
+from kube_actors.chaos.search.chart_values import with_chart_values
 from kube_actors.chaos.search.seeds import Interrupted, conclude, confirm, run_once, run_seed
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep, try_remedies
 
@@ -15,4 +16,5 @@ __all__ = [
     "run_seeds",
     "run_sweep",
     "try_remedies",
+    "with_chart_values",
 ]

@@ -4,7 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from kube_actors.chaos.judge import judge_run, without_own_events
+from kube_actors.chaos.judge import judge_run
+from kube_actors.chaos.judge.own_events import without_own_events
 from tests.chaos.judge.records import PLAN, ended, record
 
 KILLING = "Container main failed liveness probe, will be restarted"
@@ -29,6 +30,8 @@ def event(reason, message, first_s, last_s=None, pod="web-0"):
         (event("Unhealthy", "Liveness probe failed: timeout", 3, 8), True),
         (event("Unhealthy", "Liveness probe failed: timeout", 3, 60), False),
         (event("Unhealthy", "Liveness probe failed: timeout", 3, pod="web-1"), False),
+        (event("Killing", KILLING, -200, 8), True),
+        (event("Killing", KILLING, -200, 60), False),
         (event("FailedMount", "no such secret", 3), False),
     ],
 )

@@ -1,6 +1,7 @@
 """On the records of real runs, names and log lines decide nothing, and no damage goes unseen."""
 
 import io
+import os
 import pickle
 import re
 from functools import cache
@@ -12,6 +13,7 @@ from attrs import evolve
 
 from kube_actors import chaos, faults
 from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.record import Record, read_record, write_record
 from kube_actors.chaos.record.events import Rejection
 from kube_actors.chaos.record.traffic import Failure, Traffic
 from kube_actors.chaos.search.seeds import conclude, new_run
@@ -102,6 +104,16 @@ def test_a_container_that_cannot_start_is_quoted():
         r"shop-1/main exited with code 3 at \d+ s; its last lines: started \| the log is corrupt"
     )
     assert re.search(quote, found.text), found.text
+
+
+@pytest.mark.parametrize("restart", ["catches up", "forgets", "fails"])
+def test_a_saved_record_gets_the_same_verdict(restart, tmp_path):
+    plan, record = run(restart)
+    write_record(tmp_path / "run.json.gz", Record(0))
+    again = read_record(write_record(tmp_path / "run.json.gz", record))
+    assert os.listdir(tmp_path) == ["run.json.gz"]
+    assert judge_run(plan, again) == judge_run(plan, record)
+    assert conclude(plan, again).violations == conclude(plan, record).violations
 
 
 def renamed(value, old, new):

@@ -4,25 +4,23 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Final
+from typing import Final, NamedTuple
 
 from kube_actors.api import Object
+from kube_actors.chaos.judge.own_events import without_own_events
 from kube_actors.chaos.plan import (
     READY,
     STARTING,
     TERMINATING,
     UNSCHEDULABLE,
-    Objects,
     count_ready,
     name_of,
 )
-from kube_actors.chaos.record import PodTimeline
-from kube_actors.chaos.report.result import Signal
+from kube_actors.chaos.record import PodTimeline, Record
 
 SCHEDULING: Final = "FailedScheduling"
 _SHOWN_BY_STATE: Final = (SCHEDULING, "NodeNotReady", "BackOff", "Failed")
 """These Warnings repeat the state of a pod, which has the exact times."""
-_CHANCE: Final = ("FailedDelete", "FailedDaemonPod", "RecreatingFailedPod", "ProbeWarning")
 _REMOVALS: Final = ("Preempted", "Preempting", "Evicted")
 _PREAMBLE: Final = re.compile(
     r"^\(combined from similar events\): |Error creating: |Internal error occurred: "
@@ -30,8 +28,25 @@ _PREAMBLE: Final = re.compile(
 )
 
 
-def read_signals(objects: Objects, pods: Mapping[str, PodTimeline], epoch_s: float) -> list[Signal]:
-    """Return the signals of the workloads in ``pods``. ``epoch_s`` is the Unix time of time 0."""
+class Signal(NamedTuple):
+    """An Event or a condition of ``object``, from its first report until the workload moved on.
+
+    ``end_s`` is infinite if the workload never did. ``by`` is the pod that the message refers to.
+    """
+
+    workload: str
+    object: str
+    reason: str
+    message: str
+    begin_s: float
+    end_s: float
+    by: str = ""
+
+
+def signals_of(record: Record, timelines: Mapping[str, PodTimeline] | None = None) -> list[Signal]:
+    """Return the signals of the workloads that have ``timelines``, by default the record's."""
+    objects, epoch_s = without_own_events(record), record.epoch_s
+    pods = record.pods if timelines is None else timelines
     found = [signal for name, timeline in pods.items() for signal in _of_states(name, timeline)]
     owners = {name: name for name in pods}
     for replica_set in objects.get("replicasets", ()):
@@ -68,7 +83,7 @@ def _name(reference: Object) -> str:
 def _is_trouble(event: Object) -> bool:
     reason = event.get("reason")
     if event.get("type") == "Warning":
-        return reason not in (*_SHOWN_BY_STATE, *_CHANCE)
+        return reason not in _SHOWN_BY_STATE
     return reason == "Preempted" or (reason == "Killing" and " failed " in event.get("message", ""))
 
 

@@ -169,6 +169,14 @@ def roll(workload: Workload, *, unavailable: int) -> Remedy:
     return Remedy(text, _patch(workload.object, strategy))
 
 
+def recreate(workload: Workload) -> Remedy:
+    """Stop the old pods before a new pod starts."""
+    if workload.kind != "Deployment":
+        return Remedy("maxSurge: 0")
+    strategy = {"type": "Recreate", "rollingUpdate": None}
+    return Remedy("strategy: Recreate", _patch(workload.object, {"strategy": strategy}))
+
+
 def allow_disruption(budget: Object) -> Remedy:
     """Let a PodDisruptionBudget give up one pod at a time."""
     return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))

@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.judge.causes import victims
 from kube_actors.chaos.plan import short_name
 from kube_actors.chaos.record import Traffic
-from kube_actors.chaos.report.causes.attribution import victims
 from kube_actors.chaos.report.result import Result
 
 _OUTAGE_S_MIN: Final = 5.0
@@ -56,7 +56,9 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
 
 def _workloads_hit(result: Result) -> set[str]:
     (hit,) = result.hits
-    return {name for name in result.pods if name in hit.targets or victims(result, (name,), hit)}
+    return {
+        name for name in result.pods if name in hit.targets or victims(result.pods, (name,), hit)
+    }
 
 
 def _overlap_s(traffic: Traffic, begin_s: float, end_s: float) -> float:

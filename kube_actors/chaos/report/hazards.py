@@ -22,7 +22,7 @@ from kube_actors.chaos.plan import (
     name_of,
     pods_by_workload,
 )
-from kube_actors.chaos.report.causes.remedies import pre_stop_sleep_s
+from kube_actors.chaos.report.remedies import pre_stop_sleep_s
 from kube_actors.chaos.report.result import Hazard
 from kube_actors.cluster.programs import Refusal
 from kube_actors.node.pods import missing_references, mounted_volumes

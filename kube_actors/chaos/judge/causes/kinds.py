@@ -1,0 +1,239 @@
+"""The kinds of harm and of cause, and the diagnosis that joins a harm with its cause."""
+
+from typing import Literal
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.chaos.judge.causes.obstacles import Obstacle
+from kube_actors.chaos.plan import PodState
+from kube_actors.chaos.record import Exit, Hit, Holdup
+
+# -- harms: what was observed
+
+
+@frozen
+class FailedRequests:
+    """Requests failed in a period, most often for ``reason``. In an outage, all of them failed."""
+
+    reason: str
+    begin_s: float
+    end_s: float
+    is_outage: bool
+
+
+@frozen
+class LostMargin:
+    """A workload kept a pod, but lacked a majority, or exceeded budgets, for some seconds."""
+
+    without_majority_s: float
+    budgets: tuple[tuple[Object, float], ...]
+
+
+@frozen
+class HeldReplacement:
+    """A new pod had to wait. ``waited_s`` is None if the workload never recovered."""
+
+    waited_s: float | None
+
+
+@frozen
+class StrandedPod:
+    """A pod on a dead node was not replaced in the usual time."""
+
+
+@frozen
+class LoneStart:
+    """After a restart of all pods, ``pod`` had to become ready without its peers."""
+
+    pod: PodState
+    has_failed: bool
+
+
+@frozen
+class UnfinishedRollout:
+    """A rollout did not finish. ``pod`` is a new pod that is not ready, if there is any."""
+
+    pod: PodState | None
+
+
+Harm = (
+    FailedRequests
+    | LostMargin
+    | HeldReplacement
+    | StrandedPod
+    | LoneStart
+    | Holdup
+    | UnfinishedRollout
+)
+
+# -- causes: what the chain of events shows about the application
+
+
+@frozen
+class SingleReplica:
+    """A fault took the only pod."""
+
+
+@frozen
+class SingleEndpoint:
+    """A fault took the only pod that a Service selects, of ``pods`` ready pods."""
+
+    pods: int
+
+
+@frozen
+class EveryNode:
+    """The faults took every node. No application can serve through that."""
+
+
+@frozen
+class RolloutPace:
+    """The workload's own strategy let a rollout stop too many pods at once."""
+
+
+@frozen
+class Colocated:
+    """The fault of a node or zone took several pods.
+
+    ``moved_by`` has the earlier faults that had brought the pods together.
+    """
+
+    pods: int
+    is_zone: bool
+    has_moved: bool
+    moved_by: tuple[Hit, ...]
+
+
+@frozen
+class SeveralHit:
+    """A fault was aimed at several pods or, with ``by_nodes``, at the nodes of all pods."""
+
+    pods: int
+    by_nodes: bool = False
+
+
+@frozen
+class EvenQuorum:
+    """The majority is all replicas, so none may fail."""
+
+
+@frozen
+class UnlimitedDrains:
+    """Several drains took all pods, and no budget selects the pods."""
+
+
+@frozen
+class Dependency:
+    """The pods failed while faults had taken down the Services ``needs``.
+
+    ``lingered_s`` is the time for which the failures went on after those Services were back.
+    """
+
+    needs: tuple[str, ...]
+    lingered_s: float
+
+
+@frozen
+class EarlyStop:
+    """Pods that were being deleted stopped serving while they were still endpoints."""
+
+
+@frozen
+class EarlyStart:
+    """Pods without a probe became endpoints before they listened."""
+
+
+@frozen
+class PublishedUnready:
+    """The Service sent requests to pods that were not ready, as it is configured to."""
+
+
+@frozen
+class StaleEndpoint:
+    """A pod died without warning, and stayed an endpoint until the cluster noticed."""
+
+
+@frozen
+class LongToleration:
+    """The pods' tolerations kept a pod on a dead node."""
+
+
+@frozen
+class OrderedReady:
+    """The StatefulSet starts a pod only when the pod before is ready."""
+
+
+@frozen
+class StrictBudgets:
+    """These budgets refuse every eviction, even while all pods are ready."""
+
+    budgets: tuple[Object, ...]
+
+
+@frozen
+class SlowStop:
+    """A pod was still stopping on the drained node."""
+
+
+@frozen
+class NoRoom:
+    """The new pod of a rollout needs the room of an old pod, which the strategy keeps running."""
+
+
+@frozen
+class CrashBesideOldPod:
+    """The new pod of a rollout crashed, while an old pod with the same ``claims`` ran."""
+
+    crash: Exit
+    claims: tuple[str, ...]
+
+
+Cause = (
+    SingleReplica
+    | SingleEndpoint
+    | EveryNode
+    | RolloutPace
+    | Colocated
+    | SeveralHit
+    | EvenQuorum
+    | UnlimitedDrains
+    | Dependency
+    | EarlyStop
+    | EarlyStart
+    | PublishedUnready
+    | StaleEndpoint
+    | LongToleration
+    | OrderedReady
+    | StrictBudgets
+    | SlowStop
+    | NoRoom
+    | CrashBesideOldPod
+)
+Wait = (
+    Literal["no replacement", "node away", "slow stop", "toleration", "unready", "start"] | PodState
+)
+"""What a workload waited for during an outage. A ``PodState`` is a pod that could not start."""
+
+
+@frozen
+class Diagnosis:
+    """A harm to ``subject``, which is a Service, a probe or a workload.
+
+    Attributes:
+        workloads: The workloads behind the subject; first the workload that the cause is about.
+        cause: None unless a chain of recorded events shows a cause.
+        faults: The faults of that chain or, without a chain, the faults at the time of the harm.
+        obstacles: What the cluster reported about the pods that it removed or could not start.
+        waits: What else made an outage last.
+        crashes: The containers of the workloads that ended by themselves during the harm.
+    """
+
+    subject: str
+    workloads: tuple[str, ...]
+    harm: Harm
+    cause: Cause | None = None
+    faults: tuple[Hit, ...] = ()
+    obstacles: tuple[Obstacle, ...] = ()
+    waits: tuple[Wait, ...] = ()
+    crashes: tuple[Exit, ...] = ()

@@ -1,0 +1,182 @@
+"""Picks the signals that show why the cluster removed a pod, or could not start a new pod. Pure.
+
+Only a signal that has this meaning in Kubernetes is an obstacle. Any other Warning stays among a
+run's Events, and is never part of a cause.
+"""
+
+import math
+import re
+from collections.abc import Iterable, Sequence
+from enum import Enum
+from typing import Final, NamedTuple
+
+from kube_actors.chaos.judge.causes.losses import victims
+from kube_actors.chaos.judge.causes.signals import SCHEDULING, Signal, signals_of
+from kube_actors.chaos.plan import READY, Application, pods_by_workload, state_of
+from kube_actors.chaos.record import PodTimeline, Record
+
+_PATIENCE_S: Final = 45.0
+"""A shorter wait is part of an ordinary replacement, such as that for the old pod's port."""
+_BLOCKING: Final = re.compile(
+    r"Failed(Create|Scheduling|Mount|AttachVolume|MapVolume|PostStartHook)\w*|\w*BackOff"
+    r"|Err\w*|InvalidImageName|\w+Error|OutOf\w+"
+)
+"""The reasons of the Events and container states with which a pod does not start."""
+_REJECTED_PROBE: Final = re.compile(r"(\w+) probe failed: .*statuscode: (40[0-5])")
+
+
+class Blocker(Enum):
+    """A mechanism of Kubernetes. Its value is searched in a signal's ``reason: message``."""
+
+    WEBHOOK_FAILS = 'failed calling webhook "([^"]+)"'
+    WEBHOOK_DENIES = 'admission webhook "([^"]+)" denied'
+    QUOTA_FULL = r"exceeded quota: ([\w.-]+)"
+    QUOTA_NEEDS_RESOURCES = r"failed quota: ([\w.-]+)"
+    POD_SECURITY = "violates PodSecurity"
+    LIMIT_RANGE = "usage per (?:Container|Pod)"
+    SERVICE_ACCOUNT = "^FailedCreate: .*service ?account"
+    PRIORITY_CLASS = "no PriorityClass"
+    PREEMPTION = "^Preempt"
+    EVICTION = "^Evicted"
+    RESOURCES = r"Insufficient ([\w./-]*\w)"
+    HOST_PORT = "free ports"
+    ANTI_AFFINITY = "anti-affinity rules"
+    AFFINITY = "match pod affinity"
+    NODE_CHOICE = "node affinity/selector"
+    SPREAD = "topology spread"
+    VOLUME_LOCATION = "volume node affinity|volume zone"
+    NO_VOLUME = "unbound immediate|persistent volumes to bind"
+    ATTACHED_ELSEWHERE = "Multi-Attach"
+    SINGLE_POD_VOLUME = "ReadWriteOncePod"
+    PROBE_RESTART = "^Killing: .*failed (liveness|startup) probe"
+    PROBE_FAILS = "^Unhealthy: (Liveness|Startup|Readiness) probe"
+
+
+_AT_ONCE: Final = {
+    Blocker.WEBHOOK_FAILS,
+    Blocker.WEBHOOK_DENIES,
+    Blocker.PREEMPTION,
+    Blocker.EVICTION,
+    Blocker.PROBE_RESTART,
+}
+_TIES_TO_NODE: Final = {
+    Blocker.HOST_PORT,
+    Blocker.ANTI_AFFINITY,
+    Blocker.NODE_CHOICE,
+    Blocker.VOLUME_LOCATION,
+}
+
+
+class Obstacle(NamedTuple):
+    """A signal with the mechanisms that it tells of.
+
+    Attributes:
+        blockers: Each mechanism, with the name that the message gives, such as a webhook's, or "".
+        had_started: True if the pod had served since before the faults, so it was not starting.
+        probe_status: The status from 400 to 405 that the failing probe got, or 0.
+    """
+
+    signal: Signal
+    blockers: tuple[tuple[Blocker, str], ...]
+    had_started: bool = False
+    probe_status: int = 0
+
+    @property
+    def key(self) -> str:
+        """The same for the obstacles of all pods and runs that have this cause."""
+        return "|".join(name or each.name for each, name in self.blockers) or self.signal.reason
+
+    def has(self, *blockers: Blocker) -> bool:
+        """Check whether the signal tells of any of these mechanisms."""
+        return any(each in blockers for each, _ in self.blockers)
+
+    @property
+    def is_intended(self) -> bool:
+        """True if the pod must wait for a node: a rule ties it there, or the faults left none."""
+        return self.has(*_TIES_TO_NODE) or (self.signal.reason == SCHEDULING and not self.blockers)
+
+    @property
+    def needs_room(self) -> bool:
+        """True if the end of another pod may clear the obstacle."""
+        waits_for_node = self.signal.reason in (SCHEDULING, "FailedAttachVolume")
+        return waits_for_node or self.has(Blocker.QUOTA_FULL)
+
+
+def find_obstacles(record: Record, signals: Sequence[Signal]) -> list[Obstacle]:
+    """Return the signals that removed a pod, or held a pod up for longer than is usual."""
+    obstacles = []
+    for signal in signals:
+        text = f"{signal.reason}: {signal.message}"
+        matches = ((each, re.search(each.value, text)) for each in Blocker)
+        blockers = tuple((each, _name(each, found)) for each, found in matches if found)
+        obstacle = Obstacle(signal, blockers)
+        if obstacle.has(Blocker.PROBE_RESTART, Blocker.PROBE_FAILS):
+            status = _probe_status(signal, blockers[-1][1], signals)
+            obstacle = Obstacle(signal, blockers, _had_started(record, signal), status)
+        if _is_serious(obstacle):
+            obstacles.append(obstacle)
+    return obstacles
+
+
+def _name(blocker: Blocker, match: re.Match[str]) -> str:
+    name = "".join(match.groups())
+    return name.lower() if blocker is Blocker.PROBE_FAILS else name
+
+
+def _is_serious(obstacle: Obstacle) -> bool:
+    duration_s = obstacle.signal.end_s - obstacle.signal.begin_s
+    if obstacle.has(Blocker.PROBE_FAILS):  # Probes fail in every start.
+        return duration_s == math.inf
+    if obstacle.has(*_AT_ONCE):
+        return True
+    return bool(_BLOCKING.fullmatch(obstacle.signal.reason)) and duration_s >= _PATIENCE_S
+
+
+def _probe_status(signal: Signal, probe: str, signals: Sequence[Signal]) -> int:
+    for other in (each for each in signals if each.object == signal.object):
+        if (found := _REJECTED_PROBE.match(other.message)) and found[1].lower() == probe:
+            return int(found[2])
+    return 0
+
+
+def _had_started(record: Record, signal: Signal) -> bool:
+    timeline = record.pods.get(signal.workload)
+    first = timeline[0][1] if timeline else ()
+    earlier = (hit for hit in record.hits if hit.begin_s <= signal.begin_s + 1)
+    hit_pods = {p.name for hit in earlier for p in victims(record.pods, (signal.workload,), hit)}
+    was_ready = any((pod.name, pod.state) == (signal.object, READY) for pod in first)
+    return was_ready and signal.object not in hit_pods
+
+
+def obstacles_in(
+    obstacles: Iterable[Obstacle], workloads: Iterable[str], begin_s: float, end_s: float = math.inf
+) -> tuple[Obstacle, ...]:
+    """Return the obstacles of some workloads in a period, each cause once, in order."""
+    found: dict[str, Obstacle] = {}
+    names = set(workloads)
+    for obstacle in obstacles:
+        signal = obstacle.signal
+        if signal.workload in names and signal.begin_s <= end_s and signal.end_s >= begin_s:
+            found.setdefault(obstacle.key, obstacle)
+    return tuple(found.values())
+
+
+def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstacle]]:
+    """Return the application at the end, and what then holds up a workload or a Service's pods."""
+    app, current = Application.of(record.objects, with_empty=True), pods_by_workload(record.objects)
+    pods: dict[str, PodTimeline] = {
+        each: record.pods.get(each) or [(0.0, tuple(map(state_of, current.get(each, ()))))]
+        for each in app.workloads
+    }
+    short = {each for each, found in app.workloads.items() if len(found.pods) < found.replicas}
+    short |= set(record.unfinished)  # A rollout lacks the pod that it would add.
+    signals = signals_of(record, pods)
+    signals = [s for s in signals if s.reason != "FailedCreate" or s.workload in short]
+    obstacles = find_obstacles(record, signals)
+    found = obstacles_in(obstacles, app.services.get(name, (name,)), math.inf)
+    hooks = (app.webhooks[each.key] for each in found if each.key in app.webhooks)
+    servers = {each for hook in hooks for each in app.services.get(hook.service, ())}
+    # The trouble of a webhook's own pods comes first, since the others follow from it.
+    root = obstacles_in(obstacles, servers - {name}, math.inf)
+    root_keys = {each.key for each in root}
+    return app, [*root, *(each for each in found if each.key not in root_keys)]

@@ -1,0 +1,314 @@
+"""Follows the chain from a subject's failed requests back to its lost pods and the faults. Pure."""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes.kinds import Cause, Diagnosis, FailedRequests, Wait
+from kube_actors.chaos.judge.causes.losses import (
+    GRACEFUL,
+    LAG_S,
+    Loss,
+    find_losses,
+    is_during,
+    losses_of_all_pods,
+    movers,
+    pods_at,
+    victims,
+)
+from kube_actors.chaos.judge.causes.obstacles import Obstacle, obstacles_in
+from kube_actors.chaos.plan import (
+    HEALTH_CHECK_S,
+    READY,
+    REQUEST_S,
+    STARTING,
+    TERMINATING,
+    Workload,
+    first_share,
+    state_of,
+)
+from kube_actors.chaos.record import (
+    NO_ENDPOINT,
+    NODE_DOWN,
+    NOT_LISTENING,
+    STOPPED,
+    UNANSWERED,
+    WAITED,
+    Exit,
+    Hit,
+    Record,
+    Traffic,
+)
+from kube_actors.faults import parse_selectors
+
+_OUTAGE_MIN_S: Final = 1.05
+"""A shorter outage is explained by the lag of endpoints, and is diagnosed by its requests."""
+_ROUTING_S: Final = HEALTH_CHECK_S + REQUEST_S
+"""The longest that a proxy or a load balancer goes on sending to a pod that is no endpoint."""
+_SAMPLES: Final = 20
+_CLUSTER_TARGETS: Final = ("node/", "master/", "store/")
+
+
+def diagnose_requests(
+    record: Record, obstacles: Sequence[Obstacle], crashes: Sequence[Exit]
+) -> list[Diagnosis]:
+    """Return a diagnosis for each subject that lost requests."""
+    chains = {
+        name: _Chain(record, name, obstacles)
+        for name, traffic in record.traffic.items()
+        if traffic.failed
+    }
+    found = []
+    for chain in chains.values():
+        diagnosis, harm = chain.diagnose(chains.values()), chain.harm
+        own = (crash for crash in crashes if crash.workload in diagnosis.workloads)
+        during = (c for c in own if harm.begin_s - REQUEST_S <= c.seen_s <= harm.end_s + LAG_S)
+        found.append(evolve(diagnosis, crashes=tuple(during)))
+    return found
+
+
+class _Chain:
+    """The failed requests of one subject, and the losses of the pods behind the subject.
+
+    Attributes:
+        lost: In an outage, the loss of every pod that had served. Empty if any pod still answered.
+    """
+
+    def __init__(self, record: Record, subject: str, obstacles: Sequence[Obstacle]) -> None:
+        self._record, self.subject, self._traffic = record, subject, record.traffic[subject]
+        known = record.application.workloads
+        self.names = tuple(n for n in self._traffic.workloads if n in known and n in record.pods)
+        self._workloads = [known[name] for name in self.names]
+        # The pods of an earlier run may still be stopping.
+        states = (state_of(pod).state for each in self._workloads for pod in each.pods)
+        self._replicas = sum(state != TERMINATING for state in states)
+        self._selects_one = self._traffic.endpoints == 1 < self._replicas
+        has_gap = self._selects_one or any(map(_leaves_gap, self._workloads))
+        self.harm = harm = _failed_requests(self._traffic, 0 if has_gap else _OUTAGE_MIN_S)
+        self._losses = find_losses(record, self.names)
+        self._obstacles: tuple[Obstacle, ...] = ()
+        self.lost: list[Loss] = []
+        if harm.is_outage and self.names:
+            self._obstacles = obstacles_in(obstacles, self.names, harm.begin_s, harm.end_s)
+            self.lost = self._lost_pods() if harm.reason in (*UNANSWERED, WAITED) else []
+
+    def _lost_pods(self) -> list[Loss]:
+        begin_s = self.harm.begin_s
+        if not self._selects_one:
+            return losses_of_all_pods(self._record, self.names, self._losses, begin_s)
+        # The record does not say which pod was the endpoint, so its loss must begin the outage.
+        return [each for each in self._losses if abs(each.begin_s - begin_s) <= _ROUTING_S]
+
+    @property
+    def is_taken_by_faults(self) -> bool:
+        """True if the faults took every pod."""
+        return bool(self.lost) and all(loss.by for loss in self.lost)
+
+    def diagnose(self, others: Iterable["_Chain"]) -> Diagnosis:
+        """Return the cause that the shape of the chain shows, if the chain is complete."""
+        cause: Cause | None
+        if self.is_taken_by_faults:
+            faults = _faults_of(self.lost)
+            cause = self._why_no_pod_was_left(faults)
+        elif needs := [each for each in others if self._depends_on(each)]:
+            faults = [hit for each in needs for hit in _faults_of(each.lost)]
+            lingered_s = self.harm.end_s - max(each.harm.end_s for each in needs)
+            cause = kinds.Dependency(_one_name_each(needs), max(lingered_s, 0))
+        else:
+            cause, faults = self._why_some_failed()
+        if isinstance(cause, kinds.Colocated):
+            faults += cause.moved_by
+        has_waited = self.harm.is_outage and (self.lost or self.harm.reason == NO_ENDPOINT)
+        is_own = not (self._selects_one or isinstance(cause, kinds.Dependency))
+        needed = self._with_later_faults(faults or self._faults_at_the_time())
+        waits = self._waits(needed) if has_waited and is_own and self.names else ()
+        return Diagnosis(self.subject, self.names, self.harm, cause, needed, self._obstacles, waits)
+
+    def _why_no_pod_was_left(self, faults: Sequence[Hit]) -> Cause | None:
+        record, workload, first = self._record, self._workloads[0], faults[0]
+        nodes = {name for hit in faults for name in hit.targets} & record.application.zones.keys()
+        names = [hit.fault.name for hit in faults]
+        if self._selects_one:
+            return kinds.SingleEndpoint(self._replicas)
+        if nodes == record.application.zones.keys():
+            return kinds.EveryNode()
+        if set(names) == {"rollout-restart"} and stops_all(workload):
+            return kinds.RolloutPace()
+        if self._replicas == 1:
+            return None if _hits_every_replica(first) else kinds.SingleReplica()
+        if names.count("drain") > 1 and not workload.budgets:
+            return kinds.UnlimitedDrains()
+        if len(faults) == 1 and all(loss.pod.node in nodes for loss in self.lost):
+            count = len(self.lost)
+            return colocated(record, workload, first, count) or kinds.SeveralHit(count, True)
+        return self._why_some_failed()[0] if set(names) <= set(GRACEFUL) else None
+
+    def _depends_on(self, other: "_Chain") -> bool:
+        """Check whether this subject's failures follow from another subject's outage."""
+        if not (other.is_taken_by_faults and set(self.names).isdisjoint(other.names)):
+            return False
+        begin_s, end_s = other.harm.begin_s - REQUEST_S, other.harm.end_s + REQUEST_S
+        if not (self.names and begin_s <= self.harm.begin_s <= end_s):
+            return False
+        if self.harm.reason in (NODE_DOWN, STOPPED) and any(loss.by for loss in self._losses):
+            return False  # These requests never came to a running pod.
+        reached = _reachable(self._record.links, self.names)
+        if reached:
+            return not reached.isdisjoint(other.names)
+        # Without packets, only an experiment shows it: the faults touched nothing else.
+        touched = {
+            name
+            for hit in self._record.hits
+            for name in self._record.pods
+            if hit.begin_s <= self.harm.end_s and victims(self._record.pods, (name,), hit)
+        }
+        return touched <= set(other.names) and len(self._record.hits) == 1
+
+    def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
+        """Explain failures by the losses around them, if those cover most of the failures."""
+        reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
+        covers = {loss: self._seconds_near(loss) for loss in self._losses if loss.by}
+        covered = {second for seconds in covers.values() for second in seconds}
+        faults = _faults_of(loss for loss, seconds in covers.items() if seconds)
+        if reason == NOT_LISTENING and not self._has_probe and self._follows_a_start():
+            is_published = spec.get("publishNotReadyAddresses")
+            return (kinds.PublishedUnready() if is_published else kinds.EarlyStart()), faults
+        if 2 * sum(self._traffic.failures[second] for second in covered) < self._traffic.failed:
+            return None, []
+        is_graceful = all(hit.fault.name in GRACEFUL for hit in faults)
+        if spec.get("publishNotReadyAddresses") and reason in (STOPPED, NOT_LISTENING):
+            return kinds.PublishedUnready(), faults
+        # A server that closes its port at SIGTERM may go on running for a while.
+        if is_graceful and reason in (STOPPED, NOT_LISTENING):
+            return kinds.EarlyStop(), faults
+        if reason in (NODE_DOWN, STOPPED) and not self.harm.is_outage:
+            return kinds.StaleEndpoint(), faults
+        return None, faults
+
+    def _seconds_near(self, loss: Loss) -> list[int]:
+        """Return the seconds with failures in which requests may have gone to a lost pod."""
+        spec = self._workloads[0].template["spec"]
+        end_s = loss.end_s
+        if end_s == math.inf and loss.by:
+            end_s = max(loss.begin_s, loss.by.end_s) + spec.get("terminationGracePeriodSeconds", 30)
+        begin_s, end_s = loss.begin_s - REQUEST_S - 1, end_s + _ROUTING_S
+        return [second for second in self._traffic.failures if begin_s <= second <= end_s]
+
+    @property
+    def _has_probe(self) -> bool:
+        containers = (c for each in self._workloads for c in each.template["spec"]["containers"])
+        return any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
+
+    def _follows_a_start(self) -> bool:
+        """Check whether the failures began when a pod or a container had just been replaced."""
+        first_s = self.harm.begin_s
+        return any(
+            is_during(loss, first_s - _ROUTING_S, first_s + _ROUTING_S) for loss in self._losses
+        )
+
+    def _faults_at_the_time(self) -> list[Hit]:
+        """Return the faults that were active during the failures, or else the last fault before."""
+        earlier = [hit for hit in self._record.hits if hit.begin_s <= self.harm.end_s]
+        active = [hit for hit in earlier if hit.end_s >= self.harm.begin_s - LAG_S]
+        return active or sorted(earlier, key=lambda hit: hit.end_s)[-1:]
+
+    def _with_later_faults(self, faults: Sequence[Hit]) -> tuple[Hit, ...]:
+        """Add the faults that prolonged an outage, and put all faults in order."""
+
+        def prolongs(hit: Hit) -> bool:
+            if hit.begin_s > self.harm.end_s or hit.end_s < self.harm.begin_s - LAG_S:
+                return False
+            is_of_cluster = any(name.startswith(_CLUSTER_TARGETS) for name in hit.targets)
+            has_victims = victims(self._record.pods, self.names, hit)
+            return bool((self.lost and has_victims) or (self._obstacles and is_of_cluster))
+
+        return tuple(hit for hit in self._record.hits if hit in faults or prolongs(hit))
+
+    def _waits(self, faults: Sequence[Hit]) -> tuple[Wait, ...]:
+        """Return, in order, what the pods waited for during at least a tenth of the outage."""
+        step_s = (self.harm.end_s - self.harm.begin_s) / _SAMPLES
+        times = (self.harm.begin_s + (index + 0.5) * step_s for index in range(_SAMPLES))
+        counts = Counter(self._wait_at(time_s, faults) for time_s in times)
+        return tuple(wait for wait, count in counts.items() if wait and count >= _SAMPLES / 10)
+
+    def _wait_at(self, time_s: float, faults: Sequence[Hit]) -> Wait | None:
+        if any(each.signal.begin_s <= time_s <= each.signal.end_s for each in self._obstacles):
+            return None
+        active = (hit for hit in faults if hit.begin_s <= time_s < hit.end_s)
+        away = {name for hit in active if hit.fault.name not in GRACEFUL for name in hit.targets}
+        pods = pods_at(self._record.pods, self.names, time_s)
+        if not pods or (self._workloads[0].kind == "Pod" and pods[0].state == TERMINATING):
+            return "no replacement"
+        pod = min(pods, key=lambda found: found.state == TERMINATING)
+        if pod.state == TERMINATING:
+            return "node away" if pod.node in away else "slow stop"
+        if pod.state == STARTING and pod.node in away:
+            return "toleration"
+        if pod.state == STARTING:
+            return "unready" if pod.name in away else "start"
+        return None if pod.state == READY else pod._replace(name="", node="")
+
+
+def _failed_requests(traffic: Traffic, outage_min_s: float) -> FailedRequests:
+    if traffic.outage_s > outage_min_s:
+        return FailedRequests(traffic.outage_reasons.most_common(1)[0][0], *traffic.worst, True)
+    reason = traffic.reasons.most_common(1)[0][0]
+    return FailedRequests(reason, min(traffic.failures), max(traffic.failures) + 1, False)
+
+
+def _faults_of(losses: Iterable[Loss]) -> list[Hit]:
+    faults: list[Hit] = []
+    for loss in losses:
+        if loss.by and loss.by not in faults:
+            faults.append(loss.by)
+    return faults
+
+
+def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
+    """Name each set of workloads once, although it may have several Services and probes."""
+    names: dict[tuple[str, ...], str] = {}
+    for chain in sorted(chains, key=lambda each: len(each.subject)):
+        names.setdefault(chain.names, chain.subject.partition(":")[0])
+    return tuple(sorted(names.values()))
+
+
+def _reachable(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> set[str]:
+    """Return the other workloads that these exchange packets with, directly or through others."""
+    found, pending = set(workloads), list(workloads)
+    while pending:
+        new = set(links.get(pending.pop(), ())) - found
+        found |= new
+        pending += new
+    return found - set(workloads)
+
+
+def stops_all(workload: Workload) -> bool:
+    """Check whether a workload's strategy lets all of its pods be unavailable at once."""
+    return workload.strategy.get("type") == "Recreate" or workload.unavailable >= workload.replicas
+
+
+def _leaves_gap(workload: Workload) -> bool:
+    """Check whether the old pod is gone before the new pod starts, so that no hook can help."""
+    return stops_all(workload) or (workload.replicas == 1 and workload.kind != "Deployment")
+
+
+def _hits_every_replica(hit: Hit) -> bool:
+    """Check whether a fault selects pods in such a way that it would hit any further pod too."""
+    texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
+    selectors = [selector for text in texts for selector in parse_selectors(text)]
+    return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
+
+
+def colocated(record: Record, workload: Workload, hit: Hit, count: int) -> kinds.Colocated | None:
+    """Explain why the fault of a node or zone took ``count`` pods. None for any other fault."""
+    zones = record.application.zones
+    is_zone, names = len(hit.targets) > 1, {zones.get(node) for node in hit.targets}
+    if None in names or (is_zone and not (len(names) == 1 and all(names))):
+        return None
+    has_moved = count > first_share(workload, zones, is_zone=is_zone)
+    moved_by = tuple(movers(record, workload.name, hit)) if has_moved else ()
+    return kinds.Colocated(count, is_zone, has_moved, moved_by)

@@ -1,0 +1,166 @@
+"""The sentence and the remedy for each kind of cause, and the phrase for each wait. Pure."""
+
+import math
+from collections.abc import Collection
+from typing import Final, assert_never
+
+from kube_actors.api import Object
+from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.plan import PodState, Workload, majority, short_name, why_together
+from kube_actors.chaos.report import remedies
+from kube_actors.chaos.report.causes.settings import budget_terms, fields
+from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.remedies import Remedy
+from kube_actors.chaos.report.result import Result
+
+_LINGER_MIN_S: Final = 10.0
+_WAITS: Final = {
+    "no replacement": "nothing replaces its pod",
+    "node away": "not replaced until its node returns",
+    "slow stop": "slow to stop",
+    "unready": "not ready",
+    "start": "waits to become ready",
+}
+
+
+def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tuple[str, Remedy]:
+    """Return the cause in words, and its remedy. ``evidence`` describes the failed requests."""
+    if (cause := diagnosis.cause) is None:
+        return evidence, Remedy()
+    workload = result.application.workloads[diagnosis.workloads[0]]
+    match cause:
+        case kinds.SingleReplica():
+            floor = workload.autoscaler and fields(workload.autoscaler["spec"], "minReplicas")
+            text = f"1 replica (its autoscaler has {floor})" if floor else "1 replica"
+            return text, remedies.add_replica(workload)
+        case kinds.SingleEndpoint(pods):
+            return f"it selects 1 of {pods} pods", Remedy()
+        case kinds.EveryNode():
+            return "every node was hit", Remedy()
+        case kinds.RolloutPace() if isinstance(diagnosis.harm, kinds.LostMargin):
+            return _pace(workload), remedies.roll(workload, unavailable=1)
+        case kinds.RolloutPace():
+            text = f"its strategy stops every pod before a new one is ready ({_pace(workload)})"
+            return text, remedies.roll(workload, unavailable=0)
+        case kinds.Colocated():
+            return _colocated(cause, workload, result)
+        case kinds.SeveralHit(pods, by_nodes):
+            text = f"the nodes of all {pods} replicas" if by_nodes else f"{pods} of its pods"
+            return f"{text} were hit", Remedy()
+        case kinds.EvenQuorum():
+            return f"{majority(workload)} replicas", Remedy("run 3, so that one may fail")
+        case kinds.UnlimitedDrains():
+            return "no budget limits the drains", Remedy("add a PodDisruptionBudget")
+        case kinds.Dependency():
+            return _dependency(cause, diagnosis.subject, evidence), Remedy()
+        case kinds.EarlyStop():
+            text = evidence + _assumption(workload, result.scripted)
+            return text, remedies.sleep_before_stop(workload)
+        case kinds.EarlyStart():
+            return evidence, remedies.probe_readiness(workload)
+        case kinds.PublishedUnready():
+            advice = "give its clients a Service without publishNotReadyAddresses"
+            return f"{evidence}: it publishes pods that are not ready", Remedy(advice)
+        case kinds.StaleEndpoint():
+            return evidence, Remedy("retry in its clients")
+        case kinds.LongToleration():
+            verb = "set" if workload.lost_node_s == math.inf else "lower"
+            advice = f"{verb} tolerationSeconds in its tolerations"
+            return f"it {_toleration(workload)}", Remedy(advice)
+        case kinds.OrderedReady():
+            return "podManagementPolicy: OrderedReady", Remedy("podManagementPolicy: Parallel")
+        case kinds.StrictBudgets(budgets):
+            return _strict_budgets(budgets)
+        case kinds.SlowStop():
+            grace = fields(workload.template["spec"], "terminationGracePeriodSeconds")
+            return f"for a pod to stop ({grace})", Remedy()
+        case kinds.NoRoom():
+            return f"no old pod makes room ({_pace(workload)})", remedies.roll(
+                workload, unavailable=1
+            )
+        case kinds.CrashBesideOldPod(crash, claims):
+            text = f"the new pod exits with code {crash.code} while an old pod runs"
+            text += f", and both mount the claim {', '.join(claims)}" if claims else ""
+            return text, remedies.recreate(workload)
+        case _:
+            assert_never(cause)
+
+
+def word_wait(wait: kinds.Wait, workload: Workload) -> str:
+    """Say what a workload waited for during an outage."""
+    if isinstance(wait, PodState):
+        return describe_state(wait)
+    return _toleration(workload) if wait == "toleration" else _WAITS[wait]
+
+
+def describe_state(pod: PodState) -> str:
+    """Complete the sentence "the pod is …"."""
+    state = f"in {pod.state}" if pod.state[0].isupper() else pod.state
+    return f"{state} ({pod.message})" if pod.message and "BackOff" not in state else state
+
+
+def _dependency(cause: kinds.Dependency, subject: str, evidence: str) -> str:
+    names = [short_name(name, [subject, *cause.needs]) for name in cause.needs]
+    text = f"it needs {names[0]}, which was down"
+    if len(names) > 1:
+        text = f"it needs at least one of {', '.join(names)}, which were down"
+    text += f": {evidence}"
+    if cause.lingered_s >= _LINGER_MIN_S:
+        text += f"; it failed for {seconds(cause.lingered_s)} longer"
+    return text
+
+
+def _colocated(cause: kinds.Colocated, workload: Workload, result: Result) -> tuple[str, Remedy]:
+    zones, noun = result.application.zones, "zone" if cause.is_zone else "node"
+    text = f"{cause.pods} replicas {'in one zone' if cause.is_zone else 'on one node'}"
+    if why := why_together(workload, is_zone=cause.is_zone, has_moved=cause.has_moved):
+        text += f" ({why})"
+    domains = len(set(zones.values()) if cause.is_zone else zones)
+    more = f"run it in more than {domains} {noun if domains == 1 else f'{noun}s'}"
+    # A spread constraint ignores a node that is cordoned or down.
+    usable = domains - 1 if any(hit.fault.spec.lasting for hit in cause.moved_by) else domains
+    if workload.replicas > (cause.pods - 1) * domains:
+        return text, Remedy(more)
+    if workload.replicas > (cause.pods - 1) * usable:
+        return text, Remedy(f"{more}, or rebalance its pods when a node returns")
+    return text, remedies.spread(workload, zones=cause.is_zone)
+
+
+def _strict_budgets(budgets: tuple[Object, ...]) -> tuple[str, Remedy]:
+    if len(budgets) > 1:
+        names = ", ".join(budget["metadata"]["name"] for budget in budgets)
+        text = f"{len(budgets)} budgets select its pods ({names}), so evictions are refused"
+        return text, Remedy("keep one budget")
+    (budget,) = budgets
+    text, terms, status = "its budget allows no disruption", budget_terms(budget), budget["status"]
+    for condition in status.get("conditions") or ():
+        if condition["reason"] == "SyncFailed":
+            text += f" ({terms}), because its pods cannot be counted: {condition['message']}"
+            return text, Remedy("let it select only the pods of this workload")
+    return f"{text} ({terms} of {status['expectedPods']})", remedies.allow_disruption(budget)
+
+
+def _assumption(workload: Workload, scripted: Collection[str]) -> str:
+    """Say what a lost request takes for granted about a program that did not run."""
+    containers = workload.pods[0]["spec"]["containers"]
+    sleeps = [remedies.pre_stop_sleep_s(each) for each in containers if each["image"] in scripted]
+    if 0 in sleeps:
+        return ", if its preStop hook does not wait"
+    return ", if it exits at SIGTERM" if None in sleeps else ""
+
+
+def _pace(workload: Workload) -> str:
+    """Quote the fields that set the pace of a workload's rollout."""
+    strategy = workload.strategy
+    pace = fields(strategy.get("rollingUpdate", {}), "maxSurge", "maxUnavailable")
+    return pace or f"type: {strategy.get('type')}"
+
+
+def _toleration(workload: Workload) -> str:
+    if (duration_s := workload.lost_node_s) is None:
+        return ""
+    return (
+        "tolerates a lost node for ever"
+        if duration_s == math.inf
+        else f"tolerates {duration_s:g} s"
+    )

@@ -1,0 +1,234 @@
+"""Words each diagnosis of a run as a weakness: a row of the verdict. Pure."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, Literal, NamedTuple, assert_never
+
+from kube_actors.chaos.judge.causes import Diagnosis, kinds, victims
+from kube_actors.chaos.plan import majority
+from kube_actors.chaos.record import NODE_DOWN, Hit, Holdup
+from kube_actors.chaos.report.causes.sentences import describe_state, word_cause, word_wait
+from kube_actors.chaos.report.causes.settings import budget_terms, quote
+from kube_actors.chaos.report.phrases import seconds
+from kube_actors.chaos.report.remedies import Remedy, unless_followed
+from kube_actors.chaos.report.result import Result
+from kube_actors.faults import Partition
+
+Kind = Literal[
+    "dependency",
+    "outage",
+    "strategy",
+    "unmeasured",
+    "margin",
+    "blocked",
+    "drain",
+    "rollout",
+    "start",
+    "stop",
+    "warning",
+    "errors",
+]
+"""The kinds of weakness, the most harmful first."""
+_KINDS_OF_HARMS: Final[Mapping[type, Kind]] = {
+    kinds.LostMargin: "margin",
+    kinds.HeldReplacement: "blocked",
+    kinds.StrandedPod: "blocked",
+    kinds.LoneStart: "blocked",
+    Holdup: "drain",
+    kinds.UnfinishedRollout: "rollout",
+}
+_KINDS_OF_CAUSES: Final[Mapping[type, Kind]] = {
+    type(None): "errors",
+    kinds.Dependency: "dependency",
+    kinds.RolloutPace: "strategy",
+    kinds.EarlyStart: "start",
+    kinds.EarlyStop: "stop",
+    kinds.PublishedUnready: "errors",
+    kinds.StaleEndpoint: "errors",
+}
+_ERROR_WORDS: Final = re.compile(r"(?i)error|fatal|panic|exception|fail|refused|timed? ?out|unable")
+_LOG_LINES_MAX: Final = 3
+
+
+class Weakness(NamedTuple):
+    """One way in which a run hurt ``subject``: a Service, a probe or a workload.
+
+    Attributes:
+        cause: The cause or, if the run showed no cause, only the evidence.
+        signals: Identifies the reports and dependencies that ``cause`` names, if one fault led to
+            them.
+        gist: A ``cause`` that counts requests, without those counts.
+        log_lines: The decisive lines of the pods' logs, as (container, line).
+    """
+
+    subject: str
+    kind: Kind
+    under: str
+    cause: str
+    remedy: Remedy = Remedy()
+    outage_s: float = 0.0
+    failed: int = 0
+    signals: tuple[str, ...] = ()
+    gist: str = ""
+    is_single_replica: bool = False
+    log_lines: tuple[tuple[str, str], ...] = ()
+
+
+def weaknesses_of(result: Result) -> Iterator[Weakness]:
+    """Yield the weaknesses that a run has shown. No remedy is one that the manifests follow."""
+    diagnosed = {each.subject for each in result.diagnoses}
+    for name, traffic in result.traffic.items():
+        if traffic.failed and name not in diagnosed:
+            text = f"{traffic.failed:,} of {traffic.sent:,} requests failed"
+            under = label(result, (), result.hits)
+            yield Weakness(name, "errors", under, text, Remedy(), traffic.outage_s, traffic.failed)
+    for diagnosis in result.diagnoses:
+        if isinstance(diagnosis.harm, kinds.FailedRequests):
+            found = _of_requests(result, diagnosis, diagnosis.harm)
+        else:
+            found = _of_workload(result, diagnosis)
+        advice = (quote(each, result.application).advice for each in diagnosis.obstacles)
+        remedy = found.remedy if found.remedy.text else Remedy(next(filter(None, advice), ""))
+        yield found._replace(
+            remedy=unless_followed(remedy, result.application),
+            log_lines=_log_lines(result, diagnosis),
+        )
+
+
+def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequests) -> Weakness:
+    app, subject, cause = result.application, diagnosis.subject, diagnosis.cause
+    traffic, is_sole = result.traffic[subject], len(result.hits) == 1 or bool(result.group)
+    details = [word_wait(wait, app.workloads[diagnosis.workloads[0]]) for wait in diagnosis.waits]
+    details += (quote(each, app).text for each in diagnosis.obstacles)
+    for name, hook in app.webhooks.items() if is_sole and harm.is_outage else ():
+        if hook.service == subject and hook.failure_policy == "Fail":
+            details.append(f"meanwhile its webhook {name} rejects requests (failurePolicy: Fail)")
+    counted = plain = "no pod was ready and reachable"
+    if subject.startswith("service/"):
+        counted, plain = _count_requests(result, subject, harm), harm.reason
+    text, remedy = word_cause(diagnosis, result, counted)
+    gist, _ = word_cause(diagnosis, result, plain)
+    keys = [each.key for each in diagnosis.obstacles]
+    keys += cause.needs if isinstance(cause, kinds.Dependency) else ()
+    return Weakness(
+        subject,
+        _KINDS_OF_CAUSES.get(type(cause), "outage"),
+        label(result, diagnosis.workloads, diagnosis.faults),
+        "; ".join(filter(None, (text, *details))),
+        remedy,
+        traffic.outage_s,
+        traffic.failed,
+        tuple(keys) if is_sole else (),
+        "; ".join(filter(None, (gist, *details))),
+        isinstance(cause, kinds.SingleReplica) and all(o.is_intended for o in diagnosis.obstacles),
+    )
+
+
+def _count_requests(result: Result, subject: str, harm: kinds.FailedRequests) -> str:
+    """Describe the most frequent failure, with its count and the count of all failures."""
+    traffic = result.traffic[subject]
+    count = traffic.reasons[harm.reason] or traffic.outage_reasons[harm.reason]
+    text = f"{count:,} of {traffic.sent:,} requests {harm.reason}"
+    if count < traffic.failed:
+        text += f" ({traffic.failed:,} failed in all)"
+    if harm.reason == NODE_DOWN and not harm.is_outage:
+        text += f", over {seconds(len(traffic.failures))}"
+    return text
+
+
+def _of_workload(result: Result, diagnosis: Diagnosis) -> Weakness:
+    harm, name = diagnosis.harm, diagnosis.subject
+    cause, remedy = word_cause(diagnosis, result, "")
+    quoted = [quote(each, result.application).text for each in diagnosis.obstacles]
+    keys = [each.key for each in diagnosis.obstacles]
+    under = label(result, (name,), diagnosis.faults)
+    match harm:
+        case kinds.LostMargin():
+            text = "; ".join([cause, *_lost_margins(result, name, harm)])
+        case kinds.HeldReplacement(waited_s):
+            wait = "" if waited_s is None else f"a replacement was held up for {seconds(waited_s)}"
+            text = f"{wait or 'it did not recover'}: {quoted[0]}"
+        case kinds.StrandedPod():
+            text, keys = f"a pod was not replaced while its node was away: {cause}", ["tolerations"]
+        case kinds.LoneStart(pod, has_failed):
+            end = (
+                "and it never was" if has_failed else "so the set never starts if that takes a peer"
+            )
+            text = f"{cause} starts no other pod until {pod.name.split('/')[-1]} is ready, {end}"
+            keys = ["OrderedReady"]
+        case Holdup(under, duration_s, refusal):
+            text = f"the drain waited for {seconds(duration_s)}"
+            if isinstance(diagnosis.cause, kinds.StrictBudgets):
+                text = cause
+            else:
+                text = f"{text} {cause}" if cause else "; ".join([f"{text}: {refusal}", *quoted])
+            keys = []
+        case kinds.UnfinishedRollout(pod):
+            state = [f"a pod is {describe_state(pod)}"] if pod else []
+            parts = "; ".join(filter(None, [*(quoted or state), cause]))
+            text = ": ".join(filter(None, ("the rollout did not finish", parts)))
+            under = "rollout-restart"
+        case kinds.FailedRequests():
+            raise TypeError("failed requests belong to a Service")
+        case _:
+            assert_never(harm)
+    kind = _KINDS_OF_HARMS[type(harm)]
+    return Weakness(_subject(result, name), kind, under, text, remedy, signals=tuple(keys))
+
+
+def _lost_margins(result: Result, name: str, harm: kinds.LostMargin) -> Iterator[str]:
+    if harm.without_majority_s:
+        workload = result.application.workloads[name]
+        count = f"{majority(workload)} of {workload.replicas} pods"
+        duration = seconds(harm.without_majority_s)
+        yield f"no majority ({count}) was ready for {duration}, so no quorum"
+    for budget, short_s in harm.budgets:
+        yield f"its budget ({budget_terms(budget)}) was exceeded for {seconds(short_s)}"
+
+
+def _subject(result: Result, workload: str) -> str:
+    served = (name for name, traffic in result.traffic.items() if workload in traffic.workloads)
+    behind = (name for name, each in result.application.services.items() if workload in each)
+    return next(served, None) or next(behind, workload)
+
+
+def _log_lines(result: Result, diagnosis: Diagnosis) -> tuple[tuple[str, str], ...]:
+    """Return the end of the last crash's log, or the first new errors of pods that kept running."""
+    if diagnosis.crashes:
+        return tuple((diagnosis.crashes[-1].name, line) for line in diagnosis.crashes[-1].lines)
+    harm = diagnosis.harm
+    is_open = diagnosis.cause is None or isinstance(diagnosis.cause, kinds.Dependency)
+    if not (isinstance(harm, kinds.FailedRequests) and is_open):
+        return ()
+    states = (pod for name in diagnosis.workloads for _, pods in result.pods[name] for pod in pods)
+    names = {pod.name.rpartition("/")[2] for pod in states}
+    seen, found = set[str](), []
+    for time_s, container, line in result.pod_logs:
+        if container.partition("/")[0] in names and _ERROR_WORDS.search(line):
+            shape = re.sub(r"\d+", "", line)
+            if shape not in seen and harm.begin_s - 1 <= time_s <= harm.end_s:
+                found.append((container, line.strip()))
+            seen.add(shape)
+    return tuple(found[:_LOG_LINES_MAX])
+
+
+def label(result: Result, workloads: tuple[str, ...], hits: Sequence[Hit]) -> str:
+    """Name some faults briefly, in their order: the row already says whose pods they hit."""
+    zones = result.application.zones
+
+    def name_fault(hit: Hit) -> str:
+        name, targets = hit.fault.name, set(hit.targets)
+        if zones.keys().isdisjoint(targets) and victims(result.pods, workloads, hit):
+            return name
+        zone = zones.get(hit.targets[0]) if len(targets) > 1 else ""
+        if zone and targets == {node for node in zones if zones[node] == zone}:
+            return f"{name} zone {zone}"
+        # Each selector of a partition is a side, and a comma would join two sides.
+        separator = " " if isinstance(hit.fault, Partition) else ","
+        text = f"{name} {separator.join(getattr(hit.fault, 'targets', ()))}".strip()
+        peers = getattr(hit.fault, "peers", ())
+        return f"{text} peers={','.join(peers)}" if peers else text
+
+    labels = [name_fault(hit) for hit in result.hits if hit in hits]
+    counts = {text: labels.count(text) for text in labels}
+    return " + ".join(f"{text} ×{n}" if n > 1 else text for text, n in counts.items()) or "no fault"

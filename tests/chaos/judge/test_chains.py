@@ -1,0 +1,175 @@
+"""A cause needs a chain of recorded events from a fault to the failed requests."""
+
+import math
+
+import pytest
+from attrs import evolve
+
+from kube_actors import chaos, faults
+from kube_actors.chaos.judge.causes import Signal, diagnose, kinds
+from kube_actors.chaos.judge.causes.obstacles import find_obstacles
+from kube_actors.chaos.plan import READY, PodState
+from kube_actors.chaos.record import NO_ENDPOINT, STOPPED, TIMED_OUT, Failure, Hit, Record, Traffic
+from kube_actors.chaos.report.causes.settings import quote
+from kube_actors.chaos.search import conclude
+from tests.chaos.judge.records import PLAN
+from tests.chaos.judge.test_own_events import KILLING, event
+from tests.chaos.test_causes import WEB, application, kill, record_of
+
+SITE, DB, CACHE = (f"service/default/{name}" for name in ("web", "db", "cache"))
+ERROR = "got status 500"
+
+
+def failing(seconds, reason=TIMED_OUT, workload=WEB, endpoints=1, **fields):
+    failed = dict.fromkeys(seconds, Failure(reason, endpoints))
+    return evolve(Traffic.of((workload,), 200, 1, failed), **fields)
+
+
+def pod_kill(name, time_s):
+    return Hit(time_s, time_s, faults.PodKill(f"pod/{name}"), (f"pod/default/{name}",))
+
+
+def of_site(record):
+    return next(each for each in diagnose(record, ()) if each.subject == SITE)
+
+
+@pytest.mark.parametrize(
+    ("hit", "changes", "seconds", "cause"),
+    [
+        (kill("a", 10, 90), {0: "a"}, range(10, 90), kinds.SingleReplica()),
+        (kill("a", 10, 90), {0: "a"}, range(9, 90), kinds.SingleReplica()),
+        (pod_kill("web-0", 10), {0: "a", 10: "A", 40: "a"}, range(10, 40), kinds.SingleReplica()),
+        # The pod had long been back, or failed before the fault, or the fault hit another node.
+        (pod_kill("web-0", 10), {0: "a", 10: "A", 12: "a"}, range(80, 120), None),
+        (kill("a", 50, 90), {0: "a", 10: "A"}, range(10, 90), None),
+        (kill("b", 10, 90), {0: "a"}, range(10, 90), None),
+    ],
+)
+def test_one_replica_is_the_cause_only_if_a_fault_took_that_replica(hit, changes, seconds, cause):
+    record = record_of(application("a"), changes, [hit], traffic={SITE: failing(seconds)})
+    assert of_site(record).cause == cause
+
+
+def test_a_pod_that_served_on_is_not_blamed_on_its_neighbour():
+    record = record_of(application("ab"), {0: "ab"}, [kill("a", 10, 90)])
+    found = of_site(evolve(record, traffic={SITE: failing(range(10, 90), endpoints=2)}))
+    assert (found.cause, found.faults) == (None, tuple(record.hits))
+
+
+@pytest.mark.parametrize(
+    ("changes", "needed"), [({0: "ab", 5: "Ab"}, [0, 2]), ({0: "ab", 5: "Ab", 9: "ab"}, [2])]
+)
+def test_an_outage_names_each_fault_that_it_needed_and_no_other(changes, needed):
+    hits = [pod_kill("web-0", 5), kill("c", 10, 90), kill("b", 20, 90)]
+    record = record_of(application(), changes, hits, traffic={SITE: failing(range(20, 40))})
+    assert of_site(record).faults == tuple(hits[index] for index in needed)
+
+
+@pytest.mark.parametrize(("seconds", "cause"), [([10], kinds.EarlyStop()), ([150], None)])
+def test_a_stopped_pod_is_the_cause_only_of_failures_near_its_deletion(seconds, cause):
+    found = application("ab")
+    rollout = Hit(5, 5, faults.RolloutRestart(WEB), (WEB,))
+    traffic = {SITE: failing(seconds, STOPPED, endpoints=2)}
+    assert of_site(record_of(found, {0: "ab", 10: "a"}, [rollout], traffic=traffic)).cause == cause
+
+
+@pytest.mark.parametrize(
+    ("is_stopping", "cause"), [(True, kinds.SingleReplica()), (False, kinds.SingleEndpoint(2))]
+)
+def test_a_pod_of_an_earlier_run_that_is_still_stopping_is_no_replica(is_stopping, cause):
+    found = application("ab")
+    if is_stopping:
+        found.workloads[WEB].pods[1]["metadata"]["deletionTimestamp"] = "1970-01-01T00:00:00Z"
+    traffic = {SITE: evolve(failing(range(10, 90)), endpoints=1)}
+    changes = {0: "a" if is_stopping else "ab"}
+    assert of_site(record_of(found, changes, [kill("a", 10, 90)], traffic=traffic)).cause == cause
+
+
+def site_and_stores(seconds, reason=ERROR, changes=None, stores=("db",), **fields):
+    """Return a run that kills node c from 10 s to 90 s. It has the stores, and node a the site."""
+    record = record_of(application("a"), changes or {0: "a"}, [kill("c", 10, 90)], **fields)
+    workloads, pods = dict(record.application.workloads), dict(record.pods)
+    traffic = {SITE: failing(seconds, reason)}
+    for store in stores:
+        name = f"deployment/default/{store}"
+        workloads[name] = application("c").workloads[WEB]
+        pods[name] = [(0, (PodState(f"pod/default/{store}-0", "node/c", READY),))]
+        traffic[f"service/default/{store}"] = failing(range(10, 90), workload=name)
+    app = evolve(record.application, workloads=workloads)
+    return evolve(record, application=app, pods=pods, traffic=traffic)
+
+
+@pytest.mark.parametrize(
+    ("record", "cause"),
+    [
+        (site_and_stores(range(11, 90)), kinds.Dependency((DB,), 0)),
+        (site_and_stores(range(11, 150)), kinds.Dependency((DB,), 60)),
+        (
+            site_and_stores(range(20, 90), NO_ENDPOINT, {0: "a", 20: "A", 90: "a"}),
+            kinds.Dependency((DB,), 0),
+        ),
+        (site_and_stores(range(3, 90)), None),
+        (site_and_stores(range(120, 150)), None),
+        (site_and_stores(range(11, 90), stores=("db", "cache")), None),
+        (
+            site_and_stores(
+                range(11, 90), stores=("db", "cache"), links={WEB: ("deployment/default/cache",)}
+            ),
+            kinds.Dependency((CACHE,), 0),
+        ),
+        (site_and_stores(range(11, 90), links={WEB: ("deployment/default/other",)}), None),
+    ],
+)
+def test_a_site_needs_the_store_whose_outage_its_failures_follow(record, cause):
+    assert of_site(record).cause == cause
+
+
+def test_a_row_without_a_cause_has_the_evidence_and_the_new_errors_of_the_log():
+    lines = [(1, "error 7 is harmless"), (20, "error 8 is harmless"), (21, "FATAL: no database")]
+    logs = tuple((time_s, "web-0/main", line) for time_s, line in lines)
+    record = site_and_stores(range(11, 90), stores=(), pod_logs=logs)
+    (row,) = chaos.worst_rows([conclude(PLAN, record)])
+    assert (row.weakness.cause, row.advice) == ("79 of 200 requests got status 500", "")
+    assert row.weakness.log_lines == (("web-0/main", "FATAL: no database"),)
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_obstacle"),
+    [
+        ("FailedMount", True),
+        ("FailedCreatePodSandBox", True),
+        ("ImagePullBackOff", True),
+        ("CreateContainerConfigError", True),
+        ("DNSConfigForming", False),
+        ("FailedPreStopHook", False),
+        ("LicenseExpiresSoon", False),
+    ],
+)
+def test_only_a_report_that_keeps_a_pod_from_starting_is_an_obstacle(reason, is_obstacle):
+    signal = Signal(WEB, "pod/default/web-0", reason, "", 0, math.inf)
+    assert bool(find_obstacles(Record(0), [signal])) == is_obstacle
+
+
+@pytest.mark.parametrize(
+    ("hit", "advice"),
+    [
+        (pod_kill("web-0", 1), ["add a startupProbe"]),
+        (pod_kill("db-0", 1), [""]),
+        (Hit(1, 60, faults.Pause("node/a"), ("node/a",)), []),
+        (Hit(1, 60, faults.Delay("pod/web-0", 5), ("pod/default/web-0",)), []),
+    ],
+)
+def test_a_restart_by_a_probe_needs_more_time_only_in_a_start(hit, advice):
+    found = application("a", container={"livenessProbe": {"periodSeconds": 2}})
+    objects = {"events": [event("Killing", KILLING, 30)]}
+    traffic = {SITE: failing(range(30, 50), NO_ENDPOINT)}
+    record = record_of(found, {0: "a", 30: "A", 50: "a"}, [hit], objects=objects, traffic=traffic)
+    assert [quote(each, found).advice for each in of_site(record).obstacles] == advice
+
+
+def test_a_remedy_is_marked_until_it_has_been_tried():
+    record = record_of(application("a"), {0: "a"}, [kill("a", 10, 90)])
+    result = conclude(PLAN, evolve(record, traffic={SITE: failing(range(10, 90))}))
+    (row,) = chaos.worst_rows([result])
+    assert (row.advice, row.to_data()["tried"]) == ("replicas: 2 (untried)", False)
+    assert evolve(row, helps=False).advice == "replicas: 2"
