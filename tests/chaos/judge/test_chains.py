@@ -128,6 +128,7 @@ def test_a_row_without_a_cause_has_the_evidence_and_the_new_errors_of_the_log():
     lines = [(1, "error 7 is harmless"), (20, "error 8 is harmless"), (21, "FATAL: no database")]
     logs = tuple((time_s, "web-0/main", line) for time_s, line in lines)
     record = site_and_stores(range(11, 90), stores=(), pod_logs=logs)
+    record = evolve(record, application=evolve(record.application, webhooks={}))
     (row,) = chaos.worst_rows([conclude(PLAN, record)])
     assert (row.weakness.cause, row.advice) == ("79 of 200 requests got status 500", "")
     assert row.weakness.log_lines == (("web-0/main", "FATAL: no database"),)

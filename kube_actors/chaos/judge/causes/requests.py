@@ -171,9 +171,13 @@ class _Chain:
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
         """Explain failures by the losses around them, if those cover most of the failures."""
         reason, spec = self.harm.reason, self._record.application.spec_of(self.subject)
-        covers = {loss: self._seconds_near(loss) for loss in self._losses if loss.by}
-        covered = {second for seconds in covers.values() for second in seconds}
-        faults = _faults_of(loss for loss, seconds in covers.items() if seconds)
+        near = [(self._seconds_near(loss), loss) for loss in self._losses if loss.by]
+        covered, needed = set[int](), []
+        for seconds, loss in sorted(near, key=lambda pair: -len(pair[0])):
+            if not covered.issuperset(seconds):
+                covered.update(seconds)
+                needed.append(loss)
+        faults = _faults_of(needed)
         if reason == NOT_LISTENING and not self._has_probe and self._follows_a_start():
             is_published = spec.get("publishNotReadyAddresses")
             return (kinds.PublishedUnready() if is_published else kinds.EarlyStart()), faults
