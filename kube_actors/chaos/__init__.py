@@ -48,6 +48,7 @@ from kube_actors.chaos.search import (
     run_seeds,
     run_sweep,
     try_remedies,
+    with_chart_values,
 )
 
 __all__ = [
@@ -84,6 +85,7 @@ __all__ = [
     "try_remedies",
     "unused_faults",
     "verdict_screen",
+    "with_chart_values",
     "worst_failed_run",
     "worst_rows",
     "write_report",

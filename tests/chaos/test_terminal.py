@@ -8,7 +8,8 @@ from attrs import evolve
 from kube_actors import chaos, faults
 from kube_actors.chaos.plan import Application, Page, Visit, Workload
 from kube_actors.chaos.record import Traffic
-from kube_actors.chaos.report.causes import Remedy, Weakness
+from kube_actors.chaos.report.causes import Weakness
+from kube_actors.chaos.report.remedies import Remedy
 from kube_actors.invariants import Violation
 from tests.chaos.judge.records import WEB, ended, injected
 

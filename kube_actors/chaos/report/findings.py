@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.causes import find_dependencies
+from kube_actors.chaos.report.dependencies import find_dependencies
 from kube_actors.chaos.report.failed_checks import (
     LIMIT_CHECKS,
     FailedCheck,

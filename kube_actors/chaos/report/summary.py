@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.causes import find_dependencies
+from kube_actors.chaos.report.dependencies import find_dependencies
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
