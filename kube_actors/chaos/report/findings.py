@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.dependencies import find_dependencies
+from kube_actors.chaos.report.dependencies import Dependency, find_dependencies
 from kube_actors.chaos.report.failed_checks import (
     LIMIT_CHECKS,
     FailedCheck,
@@ -42,6 +42,7 @@ class FindingText(NamedTuple):
         lines: Its cause and its remedy.
         log_lines: The decisive lines of the logs, as (container, line).
         check: The failed check, if the finding is one.
+        rows: The rows of the verdict that it describes.
     """
 
     title: str
@@ -49,6 +50,7 @@ class FindingText(NamedTuple):
     lines: Sequence[str] = ()
     log_lines: Sequence[tuple[str, str]] = ()
     check: FailedCheck | None = None
+    rows: Sequence[Row] = ()
 
 
 class Findings(NamedTuple):
@@ -75,10 +77,12 @@ def findings_of(results: Sequence[Result], rows: Sequence[Row]) -> Findings:
     }
     crashes = [each for each in crashes_of(results) if crash_key(each.first) not in quoted]
     groups = folded(weak)
-    ranked = [
+    observed = [
         *map(_of_check, own),
         *(_of_rows(group) for group in groups if group[0].weakness.kind != "warning"),
-        *(FindingText(str(dependency)) for dependency in find_dependencies(results)),
+    ]
+    ranked = [
+        *_with_dependencies(observed, find_dependencies(results)),
         *(_of_crashes(each, rows) for each in crashes),
         *(_of_rows(group) for group in groups if group[0].weakness.kind == "warning"),
     ]
@@ -130,7 +134,7 @@ def _of_check(check: FailedCheck) -> FindingText:
         lines.append(f"also in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
     crashes = crashes_behind(violation, run)
-    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check)
+    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows)
 
 
 def _of_rows(group: Sequence[Row]) -> FindingText:
@@ -144,7 +148,21 @@ def _of_rows(group: Sequence[Row]) -> FindingText:
         title, lines = f"{names} under {_under(row)}: {_cause(row)}", []
     else:
         title, lines = f"{names}: {_cause(row)}", []
-    return FindingText(title, row.result, [*lines, *_remedy_lines(row)], weakness.log_lines)
+    lines += _remedy_lines(row)
+    return FindingText(title, row.result, lines, weakness.log_lines, rows=group)
+
+
+def _with_dependencies(
+    findings: Sequence[FindingText], dependencies: Sequence[Dependency]
+) -> Iterator[FindingText]:
+    """Add each dependency to the finding that it caused, or else make it a finding of its own."""
+    left = list(dependencies)
+    for finding in findings:
+        needy = {row.weakness.subject for row in finding.rows if row.weakness.kind == "dependency"}
+        own = [str(each) for each in left if each.subject in needy]
+        left = [each for each in left if each.subject not in needy]
+        yield finding._replace(lines=[*finding.lines, *own])
+    yield from (FindingText(str(dependency)) for dependency in left)
 
 
 def _of_crashes(crashes: Crashes, rows: Sequence[Row]) -> FindingText:
