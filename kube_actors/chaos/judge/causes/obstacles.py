@@ -161,8 +161,11 @@ def obstacles_in(
     return tuple(found.values())
 
 
-def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstacle]]:
-    """Return the application at the end, and what then holds up a workload or a Service's pods."""
+def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstacle], list[Signal]]:
+    """Return the application at the end, and what then holds up a workload or a Service's pods.
+
+    The last list has the signals about those pods that last to the end, obstacles or not.
+    """
     app, current = Application.of(record.objects, with_empty=True), pods_by_workload(record.objects)
     pods: dict[str, PodTimeline] = {
         each: record.pods.get(each) or [(0.0, tuple(map(state_of, current.get(each, ()))))]
@@ -173,10 +176,12 @@ def final_obstacles(name: str, record: Record) -> tuple[Application, list[Obstac
     signals = signals_of(record, pods)
     signals = [s for s in signals if s.reason != "FailedCreate" or s.workload in short]
     obstacles = find_obstacles(record, signals)
-    found = obstacles_in(obstacles, app.services.get(name, (name,)), math.inf)
+    names = app.services.get(name, (name,))
+    found = obstacles_in(obstacles, names, math.inf)
+    lasting = [each for each in signals if each.workload in names and each.end_s == math.inf]
     hooks = (app.webhooks[each.key] for each in found if each.key in app.webhooks)
     servers = {each for hook in hooks for each in app.services.get(hook.service, ())}
     # The trouble of a webhook's own pods comes first, since the others follow from it.
     root = obstacles_in(obstacles, servers - {name}, math.inf)
     root_keys = {each.key for each in root}
-    return app, [*root, *(each for each in found if each.key not in root_keys)]
+    return app, [*root, *(each for each in found if each.key not in root_keys)], lasting

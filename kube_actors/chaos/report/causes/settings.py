@@ -220,7 +220,7 @@ def quote(obstacle: Obstacle, app: Application) -> Quotation:
 
 def why_not_ready(name: str, record: Record) -> str:
     """Quote what holds up a workload, or a Service's pods, at the end of a run; or return ""."""
-    app, obstacles = final_obstacles(name, record)
+    app, obstacles, signals = final_obstacles(name, record)
     # The violation already has the state of a pod.
     shown = {SCHEDULING, *(state_of(pod).state for pod in record.objects.get("pods", ()))}
     texts, advice = [], []
@@ -230,6 +230,8 @@ def why_not_ready(name: str, record: Record) -> str:
         texts.append(quotation.settings if is_shown else quotation.text)
         if quotation.advice:
             advice.append(f"untried remedy: {quotation.advice}")
+    if signals and not obstacles:
+        texts.append(f"the cluster also reported {quote(Obstacle(signals[-1], ()), app).text}")
     return "; ".join(filter(None, [*texts, *advice[:1]]))
 
 
