@@ -194,6 +194,8 @@ class _Test:
         self.rows = chaos.worst_rows(self.results)
         self.is_complete = not (is_cut or campaign.interrupted)
         self._is_out_of_time = bool(is_cut) and not campaign.interrupted
+        if not campaign.interrupted:
+            self.rows = chaos.with_chart_values(plan, self.rows)
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
         if count and not campaign.interrupted and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")

@@ -127,7 +127,9 @@ class Commands:
             return None
         ranked = sorted(rows, key=lambda row: row.weakness.is_single_replica)
         for row in ranked:
-            if (values := row.weakness.remedy.values) and row.helps is not False:
+            # An untried second replica may be wrong, as it is for a database.
+            is_promising = row.helps or (row.helps is None and not row.weakness.is_single_replica)
+            if is_promising and (values := row.weakness.remedy.values):
                 settings = [word for value in values for word in ("--set", value)]
                 return Step("test with the remedy", self._again(settings))
         outage_s = next((row.weakness.outage_s for row in ranked if row.weakness.outage_s), 0)
