@@ -22,7 +22,8 @@ def test_an_outage_that_breaks_no_limit_is_the_headline(tmp_path):
     rows = chaos.worst_rows([result])
     text, is_green = chaos.headline([result], rows)
     assert (result.violation, is_green) == (None, False)
-    assert text.startswith("3 single replicas had an outage of up to ")
+    assert text.startswith("a was down for ")
+    assert text.endswith(" under kill node/node-1; 2 more had an outage")
     assert [line[0] for line in chaos.table(rows)] == ["3 Services: a, b, c"]
     assert [each.split()[0] for each in chaos.outages(result)] == ["a", "b", "c"]
     about = {"involvedObject": {"kind": "Pod", "name": "a"}, "reason": "Killing", "message": "now"}

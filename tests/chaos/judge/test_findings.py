@@ -81,8 +81,7 @@ def test_lost_writes_lead_and_hide_no_other_finding():
     assert "also max-outage, by service/default/web" in chaos.finding_of(result, "").details[0]
     text, _ = chaos.headline([result], chaos.worst_rows([result]))
     assert text.startswith("1 acknowledged write was lost; 1 of 1 runs failed (lost-writes, max-")
-    assert "; web was down for 9 s" in text
-    assert text.endswith("failed (lost-writes, max-outage)")
+    assert "max-outage); web was down for 9 s" in text
 
 
 LOST = "ContainerStatusUnknown"
