@@ -151,7 +151,7 @@ def _routing(service: Object, workloads: Sequence[Workload], nodes: int) -> Iter
         yield Hazard(name, cause, f"a preStop sleep of {HEALTH_CHECK_S + 5:g} s or more")
     hosts = {pod["spec"].get("nodeName") for workload in workloads for pod in workload.pods}
     if len(hosts) < nodes and any(workload.kind != "DaemonSet" for workload in workloads):
-        policies = ["internal"] + ["external"] * (spec["type"] != "LoadBalancer")
+        policies = ["internal"] if spec["type"] == "LoadBalancer" else ["internal", "external"]
         for field in (f"{side}TrafficPolicy" for side in policies):
             if spec.get(field) == "Local":
                 cause = f"with {field}: Local, the nodes without one of its pods drop requests"
@@ -192,7 +192,7 @@ def _short_grace(workload: Workload) -> Iterator[Hazard]:
     grace_s = spec["terminationGracePeriodSeconds"]
     for container in spec["containers"]:
         if (hook_s := pre_stop_sleep_s(container)) and hook_s + stop_s > grace_s:
-            shutdown = f" and its shutdown {stop_s:g} s" * bool(stop_s)
+            shutdown = f" and its shutdown {stop_s:g} s" if stop_s else ""
             cause = (
                 f"the preStop hook of {container['name']} takes {hook_s:g} s{shutdown}, so it is "
                 f"killed before it has stopped (terminationGracePeriodSeconds: {grace_s})"

@@ -136,7 +136,9 @@ def sleep_before_stop(workload: Workload) -> Remedy:
             return Remedy("raise terminationGracePeriodSeconds above its preStop sleep")
         if None in sleeps:
             return Remedy("give each of its containers a preStop sleep")
-        return Remedy(f"lengthen its preStop sleep to {_PRE_STOP_S} s" * (sleep_s < _PRE_STOP_S))
+        if sleep_s < _PRE_STOP_S:
+            return Remedy(f"lengthen its preStop sleep to {_PRE_STOP_S} s")
+        return Remedy()
     containers = [{"name": found["name"], "lifecycle": hook} for found in spec["containers"]]
     grace_s = spec["terminationGracePeriodSeconds"] + _PRE_STOP_S
     changes = {"containers": containers, "terminationGracePeriodSeconds": grace_s}
@@ -160,7 +162,8 @@ def probe_readiness(workload: Workload) -> Remedy:
 def roll(workload: Workload, *, unavailable: int) -> Remedy:
     """Replace pods one at a time: with 0 the new one starts first, and with 1 the old one stops."""
     if workload.kind != "Deployment":
-        return Remedy("maxUnavailable: 1" * (workload.unavailable != 1 and workload.replicas > 1))
+        can_change = workload.unavailable != 1 and workload.replicas > 1
+        return Remedy("maxUnavailable: 1") if can_change else Remedy()
     if _data_path(workload) and not unavailable:
         return Remedy()
     update = {"maxUnavailable": unavailable, "maxSurge": 1}

@@ -1,0 +1,44 @@
+"""Runs of real programs, saved by `chaos run --report`, get only their true causes."""
+
+from pathlib import Path
+
+from attrs import evolve
+
+from kube_actors import chaos
+from kube_actors.chaos.record import read_record
+from kube_actors.chaos.search import conclude
+
+PLAN = chaos.Plan([], real_time=True, skip_idle=True)
+
+
+def saved(name):
+    return read_record(Path(__file__).with_name("saved") / f"{name}.json.gz")
+
+
+def reasons(record):
+    return {event["reason"] for event in record.objects["events"]}
+
+
+def test_a_locked_file_is_not_blamed_on_a_notice_of_our_cluster():
+    """The rollout of a server that locks a file on its claim, and requests CPU, without root."""
+    record = saved("locked-file")
+    assert "NotEnforced" in reasons(record)
+    result = conclude(PLAN, record)
+    row = chaos.worst_rows([result])[0]
+    assert result.violation.invariant == "recovery"
+    assert "NotEnforced" not in row.weakness.cause + result.violation.text
+    assert "while an old pod runs, and both mount the claim web" in row.weakness.cause
+    assert "BlockingIOError" in row.weakness.log_lines[-1][1]
+    assert row.advice == "strategy: Recreate (untried)"
+
+
+def test_a_liveness_probe_that_restarts_a_frozen_container_is_no_weakness():
+    """One of two healthy workers with a liveness probe is paused."""
+    record = saved("paused-worker")
+    assert "Killing" in reasons(record)
+    result = conclude(PLAN, record)
+    assert (result.diagnoses, result.crashes) == ((), [])
+
+
+def test_the_same_restart_without_the_pause_is_a_crash():
+    assert conclude(PLAN, evolve(saved("paused-worker"), injections=())).crashes
