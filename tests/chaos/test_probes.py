@@ -1,12 +1,13 @@
-"""A probe's response must be as long as it says, and may otherwise be sloppy or endless."""
+"""A response must be as long as it says, and may otherwise be sloppy."""
 
 import anyio
 import pytest
 
-from kube_actors.chaos import Probe
-from kube_actors.chaos.run.dialer import _get
+from kube_actors.chaos.plan import Page, redirected_path
+from kube_actors.chaos.run.http_get import INCOMPLETE, Get
 
 OK = b"HTTP/1.1 200 OK\r\n"
+CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 
 
 class Server:
@@ -27,13 +28,42 @@ class Server:
     ("response", "reason"),
     [
         (OK + b"Content-Length: 5\r\n\r\nhello", ""),
-        (OK + b"content-length: 6\r\n\r\nhello", "got an incomplete response"),
-        (OK + b"Transfer-Encoding: chunked\r\n\r\n", ""),
+        (OK + b"content-length: 6\r\n\r\nhello", INCOMPLETE),
+        (OK + b"Content-Length:\t6 \r\n\r\nhello", INCOMPLETE),
+        (OK + b"Content-Length: 6\r\n", INCOMPLETE),
+        (b"HTTP/1.0 200 OK\nContent-Length: 3\n\nok", INCOMPLETE),
+        (CHUNKED + b"a;name=value\r\n0\r\n\r\nhello\r\n1\r\n!\r\n0\r\n\r\n", ""),
+        (CHUNKED, INCOMPLETE),
+        (CHUNKED + b"5\r\nhel", INCOMPLETE),
+        (CHUNKED + b"5\r\n0\r\n\r\n\r\n", INCOMPLETE),
+        (CHUNKED + b"2\r\nok\r\nHTTP/1.1 500 Error\r\n\r\n", INCOMPLETE),
+        (b"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 500 Error\r\n\r\n", "got status 500"),
         (b"HTTP/1.0 200 OK\nContent-Length: 2\n\nok", ""),
         (b"HTTP/1.1 304 Not Modified\r\nContent-Length: 6\r\n\r\n", ""),
         (OK, ""),
         (b"HTTP/1.1 503 No\r\n\r\n", "got status 503"),
     ],
 )
-async def test_only_a_stated_length_is_awaited(response, reason):
-    assert await _get(Server(response), Probe.parse("web:80")) == reason
+async def test_a_body_must_reach_the_end_that_its_head_announces(response, reason):
+    page = Page("/")
+    assert await Get("web", page, page.accepts).talk(Server(response)) == reason
+
+
+@pytest.mark.parametrize(
+    ("location", "path"),
+    [
+        ("/login?next=/", "/login?next=/"),
+        ("../new page#top", "/new%20page"),
+        ("https://SHOP.example/login", "/login"),
+        ("http://shop.example:8080", "/"),
+        ("http://web.shop.svc/login", "/login"),
+        ("http://shop.example:8443/", None),
+        ("http://shop.example:port/", None),
+        ("http://shop.example@sso.example/", None),
+        ("//sso.example/login", None),
+        ("mailto:shop.example", None),
+    ],
+)
+def test_only_a_redirect_to_the_same_host_and_port_is_followed(location, path):
+    page = Page("/old/page", (("host", "shop.example"),))
+    assert redirected_path(page, location, "service/shop/web", 8080) == path

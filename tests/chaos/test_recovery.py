@@ -1,10 +1,13 @@
 """An application has not recovered while a rollout is stuck, or while a pod keeps crashing."""
 
+import math
+
 import anyio
 import pytest
+from attrs import evolve
 
 from kube_actors import NodeSpec, chaos, faults
-from tests.chaos.test_verdict import PROBE, app, plan_of
+from tests.chaos.test_verdict import PROBE, SLOW, app, plan_of
 
 ROLLOUT = faults.RolloutRestart("deployment/default/web")
 QUOTA = {
@@ -79,3 +82,48 @@ def test_a_pod_of_a_custom_resource_must_stop_crashing(crashes):
         assert (result.violation, exemptions(result)) == (None, {"recovered-crash"})
     else:
         assert (result.violation.invariant, result.violation.object) == ("recovery", *fault.targets)
+
+
+def run_with_lives(lives_s, fault, for_s=None):
+    """Run a server whose restarts crash after these times, and then stay up."""
+    left_s = [math.inf, *lives_s]
+
+    async def server(container):
+        await anyio.sleep(left_s.pop(0) if left_s else math.inf)
+        return 1
+
+    workload, _ = app("web", container={"image": "server"})
+    entries = [faults.Entry(1, faults.ContainerExit("pod[app=web]", 137))]
+    entries += [faults.Entry(2, fault, for_s)] if fault else []
+    plan = plan_of([workload], entries[0].fault, cluster={"images": {"server": server}})
+    return chaos.run_once(evolve(plan, schedule=faults.Schedule(entries)), 0)
+
+
+@pytest.mark.parametrize(
+    ("life_s", "faults_s"), [(15, 0), (30, 0), (45, 0), (30, 50), (45, 130), (80, 100)]
+)
+def test_a_server_that_crashes_a_while_after_each_start_has_not_recovered(life_s, faults_s):
+    lasting = faults.Delay("master/*", 0.001) if faults_s else None
+    violation = run_with_lives([life_s] * 100, lasting, faults_s).violation
+    assert (violation.invariant, violation.object) == ("recovery", "deployment/default/web")
+
+
+@pytest.mark.parametrize(("lives_s", "faults_s"), [([30], 0), ([30, 30], 100)])
+def test_a_server_that_stops_crashing_has_recovered(lives_s, faults_s):
+    lasting = faults.Delay("master/*", 0.001) if faults_s else None
+    result = run_with_lives(lives_s, lasting, faults_s)
+    assert (result.violation, "recovered-crash" in exemptions(result)) == (None, True)
+
+
+def test_the_wait_for_a_crash_does_not_dilute_the_share_of_failed_requests():
+    def traffic(annotations):
+        manifests = app("web", container=PROBE, annotations=SLOW | annotations)
+        result = chaos.run_once(plan_of(manifests, faults.PodKill("pod[app=web]")), 0)
+        return result.end_s, result.traffic["service/default/web"]
+
+    (brief_s, brief), (long_s, long) = (
+        traffic({}),
+        traffic({"simulate.kube-actors.dev/run-s": "999"}),
+    )
+    assert long_s > brief_s + 30
+    assert (long.failed, long.sent) == (brief.failed, pytest.approx(brief.sent, abs=10))

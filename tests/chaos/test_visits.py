@@ -1,7 +1,9 @@
 """The default load asks real pods what a visitor would ask, and says what it has sent."""
 
 import json
+import re
 import subprocess
+import sys
 import time
 from os import urandom
 
@@ -36,7 +38,8 @@ POD = {
 
 def test_a_port_gets_the_root_and_its_own_probes_under_their_host_name():
     host = (("Host", "shop.example"),)
-    assert pages_of(POD, 8443) == [Page("/", host), Page("/ready%20now?full=1", host)]
+    ready = Page("/ready%20now?full=1", host, is_readiness=True)
+    assert pages_of(POD, 8443) == [Page("/", host), ready]
     assert pages_of(POD, 9090) == [Page("/"), Page("/live")]
     schemes = [declared_scheme(POD, port) for port in (8443, 9090, 6379, 8080)]
     assert schemes == ["HTTPS", "HTTP", "", None]
@@ -74,7 +77,12 @@ def database_answers():
         return False
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.send_response(STATUS); self.end_headers()
+        answer = STATUS
+        if isinstance(answer, bytes):
+            self.wfile.write(b"HTTP/1.1 " + answer)
+            time.sleep(600 if b"event-stream" in answer else 0)
+        else:
+            self.send_response(answer); self.end_headers()
     def log_message(self, *_): pass
 server = http.server.ThreadingHTTPServer(("", 8080), Handler)
 if "PEM" in os.environ:
@@ -87,7 +95,7 @@ server.serve_forever(600)
 
 
 def real(name, code, replicas=1, service=(), **container):
-    container |= {"image": "python", "command": ["python", "-Suc", code]}
+    container = {"image": "python", "command": ["python", "-Suc", code], **container}
     container |= {"ports": [{"containerPort": 8080}]}
     container.setdefault("readinessProbe", {"tcpSocket": {"port": 8080}, "periodSeconds": 2})
     workload, front = app(
@@ -99,6 +107,11 @@ def real(name, code, replicas=1, service=(), **container):
 
 def site(name, status, **more):
     return real(name, SITE.replace("STATUS", status), **more)
+
+
+def certificate():
+    pair = create_authority("site", now_s=time.time(), entropy=urandom)
+    return {"name": "PEM", "value": (pair.certificate_pem + pair.key_pem).decode()}
 
 
 def chaos_run(tmp_path, manifests, fault, *options):
@@ -117,14 +130,12 @@ def chaos_run(tmp_path, manifests, fault, *options):
 
 @pytest.mark.system("nft")
 def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
-    pair = create_authority("site", now_s=time.time(), entropy=urandom)
-    pem = {"name": "PEM", "value": (pair.certificate_pem + pair.key_pem).decode()}
     needs_database = "200 if database_answers() else 500"
     manifests = [
         *real("db", DATABASE),
         # It is ready before it works, and that first error must not count as its usual one.
         *site("web", f"500 if time.monotonic() < began + 25 else {needs_database}"),
-        *site("secure", needs_database, env=[pem], service={"clusterIP": "None"}),
+        *site("secure", needs_database, env=[certificate()], service={"clusterIP": "None"}),
         *site("api", "502"),
     ]
     fault = {"fault": "pause", "targets": ["pod[app=db]"], "for_s": 20}
@@ -166,3 +177,147 @@ def test_a_probe_reaches_the_pods_of_a_headless_service(tmp_path):
     fault = {"fault": "pod-kill", "targets": ["pod[app=web]"]}
     code, output = chaos_run(tmp_path, manifests, fault, "--probe=web:80/health", "--recover=15s")
     assert (code, "requests got status 503" in output) == (1, True), output
+
+
+def response(status, header, body=""):
+    """Return the source of a response that ``SITE`` sends as it is."""
+    return repr(f"{status} Any\r\n{header}\r\n\r\n{body}".encode())
+
+
+def failures(tmp_path, manifests, *options):
+    """Pause the database. Returns why requests failed, for each Service of which some did."""
+    fault = {"fault": "pause", "targets": ["pod[app=db]"], "for_s": 12}
+    code, output = chaos_run(tmp_path, manifests, fault, "--report=out", *options)
+    assert code == 0, output
+    text = re.sub(r"(<[^>]*>\s*)+", "|", (tmp_path / "out" / "report.html").read_text())
+    found = {}
+    for name, reason in re.findall(r"\|service/default/([^|]+)\|\d+\|\d+ ([^|]+)", text):
+        found.setdefault(name, set()).add(reason)
+    return found
+
+
+CHUNKED = "Transfer-Encoding: chunked"
+STREAM = response(200, f"{CHUNKED}\r\nContent-Type: text/event-stream", "2\r\nhi\r\n")
+
+
+@pytest.mark.system("nft")
+def test_a_site_is_down_if_its_body_is_cut_off_or_it_redirects_to_an_error(tmp_path):
+    def either(healthy, broken):
+        return f"{healthy} if database_answers() else {broken}"
+
+    def redirect(location):
+        return f"{response(302, f'Location: {location}')} if self.path == '/' else "
+
+    chunks = (response(200, CHUNKED, body) for body in ("2\r\nhi\r\n0\r\n\r\n", "2\r\nhi\r\n"))
+    lengths = (response(200, "Content-Length: 2", body) for body in ("hi", "h"))
+    manifests = [
+        *real("db", DATABASE),
+        *site("chunked", either(*chunks)),
+        *site("sized", either(*lengths)),
+        *site("login", redirect("/login") + either(200, 500)),
+        *site("away", redirect("http://login/login") + either(200, 500)),
+        *site("missing", either(200, 404)),
+        *site("stream", STREAM),
+    ]
+    assert failures(tmp_path, manifests) == {
+        "db": {"timed out"},
+        "chunked": {"got an incomplete response"},
+        "sized": {"got an incomplete response"},
+        "login": {"got status 500 for /login"},
+    }
+
+
+@pytest.mark.system("nft")
+def test_a_probe_speaks_tls_and_sends_the_public_name_unless_only_the_plain_form_works(tmp_path):
+    probe = {"httpGet": {"port": 8080, "httpHeaders": [PUBLIC_NAME]}, "periodSeconds": 2}
+    is_public = "self.headers['Host'] == 'shop.example'"
+    needs_database = "(200 if database_answers() else 500)"
+    named = f"{needs_database} if {is_public} and self.path == '/cart' else 200"
+    internal = f"200 if self.path == '/' else 404 if {is_public} else {needs_database}"
+    manifests = [
+        *real("db", DATABASE),
+        *site("secure", needs_database, env=[certificate()]),
+        *site("named", named, readinessProbe=probe),
+        *site("internal", internal, readinessProbe=probe),
+        *site("stream", STREAM),
+    ]
+    probes = (f"--probe={name}:80/cart" for name in ("secure", "named", "internal", "stream"))
+    assert failures(tmp_path, manifests, *probes) == {
+        "db": {"timed out"},
+        "secure:80/cart": {"got status 500"},
+        "named:80/cart": {"got status 500"},
+        "internal:80/cart": {"got status 500"},
+    }
+
+
+# Kubernetes takes 5 minutes to remove a pod for this probe, so only the load sees it fail.
+PATIENT_PROBE = {"httpGet": {"port": 8080, "path": "/ready"}, "failureThreshold": 30}
+
+
+@pytest.mark.system("nft")
+def test_a_static_site_is_down_only_if_every_pod_reports_that_it_is_not_ready(tmp_path):
+    def static(name, is_affected):
+        status = (
+            f"503 if self.path == '/ready' and {is_affected} and not database_answers() else 200"
+        )
+        workload, front = site(name, status, replicas=2, readinessProbe=PATIENT_PROBE)
+        workload["spec"] |= {"serviceName": name, "podManagementPolicy": "Parallel"}
+        return [workload | {"kind": "StatefulSet"}, front]
+
+    is_first = "os.environ['HOSTNAME'].endswith('-0')"
+    manifests = [*real("db", DATABASE), *static("every", "True"), *static("first", is_first)]
+    expected = {"db": {"timed out"}, "every": {"got status 503 for /ready"}}
+    assert failures(tmp_path, manifests) == expected
+
+
+@pytest.mark.system("nft")
+def test_a_pod_that_is_briefly_not_ready_while_it_serves_is_no_outage(tmp_path):
+    status = "503 if self.path == '/ready' and 20 < time.monotonic() - began < 28 else 200"
+    manifests = site("web", status, readinessProbe=PATIENT_PROBE | {"periodSeconds": 2})
+    fault = {"fault": "rollout-restart", "targets": ["deployment/default/web"], "at_s": 20}
+    code, output = chaos_run(tmp_path, manifests, fault, "--max-outage=3s")
+    assert code == 0, output
+
+
+CRASHING = """
+import http.server, os, threading
+has_restarted = os.path.exists("/data/started")
+open("/data/started", "w").close()
+if has_restarted and CONDITION:
+    open("/data/crashed", "w").close()
+    threading.Timer(LIFE, os._exit, [1]).start()
+http.server.HTTPServer(("", 8080), http.server.SimpleHTTPRequestHandler).serve_forever(600)
+"""
+
+
+@pytest.mark.system("nft")
+@pytest.mark.parametrize(("condition", "code"), [("True", 1), ("not os.path.exists(CRASHED)", 0)])
+def test_a_real_server_that_crashes_after_each_restart_has_not_recovered(condition, code, tmp_path):
+    program = CRASHING.replace("CONDITION", condition).replace("LIFE", "45")
+    mounts = [{"name": "data", "mountPath": "/data"}]
+    manifests = real("web", program.replace("CRASHED", "'/data/crashed'"), volumeMounts=mounts)
+    manifests[0]["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "emptyDir": {}}]
+    fault = {"fault": "container-exit", "targets": ["pod[app=web]"]}
+    found, output = chaos_run(tmp_path, manifests, fault, "--recover=90s")
+    assert (found, "recovery: violated" in output) == (code, code == 1), output
+
+
+FLASK = """
+import flask, redis
+app, store = flask.Flask("shop"), redis.Redis("redis", socket_timeout=0.5, retry=None)
+app.get("/")(lambda: str(store.incr("visits")))
+app.run("0.0.0.0", 8080)
+"""
+
+
+@pytest.mark.system("nft", "redis-server")
+def test_a_flask_site_is_down_with_its_redis_by_default(tmp_path):
+    container = {"image": "redis:7", "readinessProbe": {"tcpSocket": {"port": 6379}}}
+    store, front = app("redis", container=container)
+    front["spec"]["ports"] = [{"port": 6379}]
+    web = real("web", FLASK, command=[sys.executable, "-c", FLASK])
+    fault = {"fault": "pause", "targets": ["pod[app=redis]"], "for_s": 20}
+    code, output = chaos_run(tmp_path, [store, front, *web], fault)
+    assert code == 0, output
+    assert "web is down whenever redis is" in output, output
+    assert "requests got status 500" in output, output

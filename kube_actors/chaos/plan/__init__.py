@@ -66,7 +66,15 @@ from kube_actors.chaos.plan.redundancy import (
 )
 from kube_actors.chaos.plan.requests_file import read_requests
 from kube_actors.chaos.plan.series import is_spent, needs_first_placement, placement_of
-from kube_actors.chaos.plan.visits import Page, Visit, declared_scheme, pages_of, public_host
+from kube_actors.chaos.plan.visits import (
+    Page,
+    Visit,
+    declared_scheme,
+    pages_of,
+    probe_pages,
+    public_host,
+    redirected_path,
+)
 
 __all__ = [
     "HOOK",
@@ -128,7 +136,9 @@ __all__ = [
     "Visit",
     "declared_scheme",
     "pages_of",
+    "probe_pages",
     "public_host",
+    "redirected_path",
     "short_name",
     "slices_by_service",
     "spread_constraint",

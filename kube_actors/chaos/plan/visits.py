@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from typing import Final, NamedTuple
-from urllib.parse import quote
+from urllib.parse import quote, urljoin, urlsplit
 
 from attrs import frozen
 
@@ -14,17 +14,31 @@ _OTHER_PROTOCOLS: Final = frozenset(
 )
 """The usual ports of servers that do not speak HTTP. Some of them log a request as an attack."""
 _PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
+_SAFE: Final = "/?&=%:@+,;"
 
 
 class Page(NamedTuple):
-    """An HTTP GET. ``usual_statuses`` has the statuses that it got before the faults."""
+    """An HTTP GET.
+
+    Attributes:
+        usual_statuses: The statuses that it got before the faults.
+        is_readiness: True if a pod's readiness probe gets it.
+        must_succeed: True if only a status of 2xx or 3xx is a success, as for ``--probe``.
+        is_shallow: True if its redirects are not followed and a chunked body is not awaited,
+            because that fails on the healthy application too. The body may be an endless stream.
+    """
 
     path: str
     headers: tuple[tuple[str, str], ...] = ()
     usual_statuses: frozenset[int] = frozenset()
+    is_readiness: bool = False
+    must_succeed: bool = False
+    is_shallow: bool = False
 
     def accepts(self, status: int) -> bool:
         """Check whether a response with this status counts as a success."""
+        if self.must_succeed:
+            return 200 <= status < 400
         return status < 500 or status in self.usual_statuses
 
 
@@ -56,11 +70,11 @@ def pages_of(pod: Object, port: int, host: str = "") -> list[Page]:
     ``host`` is the site's public name, if it is known.
     """
     probed: dict[str, Page] = {}
-    for action in _http_probes(pod, port):
-        path = "/" + quote(action.get("path", "").removeprefix("/"), safe="/?&=%:@+,;")
+    for kind, action in _http_probes(pod, port):
+        path = "/" + quote(action.get("path", "").removeprefix("/"), safe=_SAFE)
         pairs = ((each["name"], each["value"]) for each in action.get("httpHeaders") or ())
         printable = tuple(pair for pair in pairs if "".join(pair).isprintable())
-        probed.setdefault(path, Page(path, printable))
+        probed.setdefault(path, Page(path, printable, is_readiness=kind == "readinessProbe"))
     # A site that accepts only its public name has that name in its probes.
     hosts = [pair for page in probed.values() for pair in page.headers if pair[0].lower() == "host"]
     hosts += [("Host", host)] if host else []
@@ -69,16 +83,53 @@ def pages_of(pod: Object, port: int, host: str = "") -> list[Page]:
     return [Page("/", tuple(headers.items())), *probed.values()]
 
 
+def probe_pages(path: str, pod: Object | None, port: int, host: str = "") -> list[Page]:
+    """Return the forms that a ``--probe`` may take, beginning with the one that shows most.
+
+    The first has the ``Host`` header of the default load, and the last the name of the Service.
+    """
+    public = pages_of(pod, port, host)[0].headers if pod else ()
+    public = tuple(pair for pair in public if pair[0].lower() == "host")
+    return [
+        Page(path, headers, must_succeed=True, is_shallow=is_shallow)
+        for headers in dict.fromkeys((public, ()))
+        for is_shallow in (False, True)
+    ]
+
+
+def redirected_path(page: Page, location: str, service: str, port: int) -> str | None:
+    """Return the path to which a page redirects; None if it leads to another host or port.
+
+    ``service`` is ``service/NAMESPACE/NAME``, and ``port`` is the port that served the page.
+    """
+    _, namespace, name = service.split("/")
+    sent = next((value for header, value in page.headers if header.lower() == "host"), name)
+    try:
+        origin = urlsplit(f"http://{sent}")
+        url = urlsplit(urljoin(f"http://{sent}{page.path}", location))
+        is_same_port = url.port in (None, origin.port, port)
+    except ValueError:
+        return None
+    suffixes = ("", f".{namespace}", f".{namespace}.svc", f".{namespace}.svc.cluster.local")
+    is_same_host = url.hostname in (origin.hostname, *(name + suffix for suffix in suffixes))
+    if not (is_same_host and is_same_port and url.scheme in ("http", "https")):
+        return None
+    path = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    return quote(path, safe=_SAFE, encoding="latin-1", errors="replace")
+
+
 def declared_scheme(pod: Object, port: int) -> str | None:
     """Return "HTTP" or "HTTPS" by a pod's probes, "" for another protocol, or None if unknown."""
-    for action in _http_probes(pod, port):
+    for _, action in _http_probes(pod, port):
         return str(action.get("scheme", "HTTP"))
     return "" if port in _OTHER_PROTOCOLS else None
 
 
-def _http_probes(pod: Object, port: int) -> Iterator[Object]:
+def _http_probes(pod: Object, port: int) -> Iterator[tuple[str, Object]]:
     for container in containers_of(pod["spec"]):
         numbers = {each.get("name"): each["containerPort"] for each in container.get("ports", ())}
-        for action in filter(None, (container.get(kind, {}).get("httpGet") for kind in _PROBES)):
-            if numbers.get(action["port"], action["port"]) == port and not action.get("host"):
-                yield action
+        for kind in _PROBES:
+            action = container.get(kind, {}).get("httpGet")
+            is_local = action and not action.get("host")
+            if is_local and numbers.get(action["port"], action["port"]) == port:
+                yield kind, action

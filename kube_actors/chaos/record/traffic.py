@@ -47,6 +47,8 @@ class Traffic:
         endpoints: The number of pods that served them before the faults.
         doubt_s: The longest time in which all requests failed, but were too few to try each pod.
         is_cut_short: True if requests were still failing when the run ended.
+        declined: The number of requests in which only the page of a pod's probe failed, and no
+            visitor suffered from that. They are not among the failures.
     """
 
     workloads: tuple[str, ...]
@@ -58,6 +60,7 @@ class Traffic:
     endpoints: int = 0
     doubt_s: float = 0.0
     is_cut_short: bool = False
+    declined: int = 0
 
     @classmethod
     def of(

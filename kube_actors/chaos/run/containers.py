@@ -43,7 +43,6 @@ class Containers:
         self._running: dict[str, ContainerRuntime] = {}
         self._created_s: dict[str, float] = {}
         self._exits: dict[tuple[str, str, str], Exit] = {}
-        self._lives_s: dict[tuple[str, str, str], float] = {}
         self._waits: list[CpuWait] = []
 
     def follow(self, objects: Objects) -> None:
@@ -71,9 +70,6 @@ class Containers:
                 continue
             finished = ended.get("finishedAt")
             init = (each for each in spec.get("initContainers", ()) if each["name"] == name)
-            if finished and (started := ended.get("startedAt")):
-                life = datetime.fromisoformat(finished) - datetime.fromisoformat(started)
-                self._lives_s[key] = life.total_seconds()
             self._exits[key] = Exit(
                 name_of(pod),
                 name,
@@ -113,17 +109,6 @@ class Containers:
         for container_id, runtime in self._running.items():
             if isinstance(runtime, HostProcesses) and (pid := runtime.pid(container_id)):
                 yield pid
-
-    def lives_s(self, since_s: float) -> list[float]:
-        """Return how long each server ran that started since a time, and has ended by itself."""
-        return [
-            life_s
-            for key, ended in self._exits.items()
-            if ended.is_server and not ended.was_deleted
-            # Kubernetes has a container's times to the second.
-            if (life_s := self._lives_s.get(key)) is not None
-            and ended.seen_s - life_s > since_s - 1
-        ]
 
     def clear(self) -> None:
         """Forget the exits and waits of a run that has ended."""

@@ -13,7 +13,7 @@ from anyio.abc import ByteStream
 
 from kube_actors.actor import Address, MemoryNetwork
 from kube_actors.api import Object
-from kube_actors.chaos.plan import REQUEST_S, Page, Probe, name_of
+from kube_actors.chaos.plan import REQUEST_S, Probe, name_of
 from kube_actors.chaos.record import (
     NO_LOCAL_POD,
     NODE_DOWN,
@@ -23,7 +23,6 @@ from kube_actors.chaos.record import (
     STOPPED,
     TIMED_OUT,
 )
-from kube_actors.chaos.run.http_get import get
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import Pause
@@ -159,22 +158,19 @@ class Dialer:
 
     async def send(
         self,
-        backend: Backend | None,
-        probe: Probe | None,
-        cluster_ip: str,
+        destination: Backend | tuple[str, int],
         talk: Talk | None = None,
         timeout_s: float = REQUEST_S,
     ) -> str:
-        """Connect, send the probe's request if there is one, and return why that failed, or "".
+        """Connect, let ``talk`` use the connection, and return why that failed, or "".
 
-        Without a ``backend``, the probe goes to ``cluster_ip``, and a real proxy chooses the pod.
-        ``talk`` replaces the probe's request.
+        If ``destination`` is a Service's IP address and port, a real proxy chooses the pod.
         """
+        backend = destination if isinstance(destination, Backend) else None
         known = self._obstacle(backend) if backend else ""
         dial: Callable[[], Awaitable[ByteStream]]
         if backend is None:
-            assert probe is not None
-            dial = partial(connect_tcp, cluster_ip, probe.port)
+            dial = partial(connect_tcp, *destination)
         elif backend.kind == PROGRAM:
             dial = partial(connect, self._host, backend.ip, backend.port)
         else:
@@ -188,17 +184,10 @@ class Dialer:
                     if handshake_s is None:
                         return known or TIMED_OUT
                 async with await dial() as stream:
-                    if talk:
-                        return await talk(stream)
-                    return await _get(stream, probe) if probe else known
+                    return await talk(stream) if talk else known
         except ConnectionRefusedError:
             return known or (NOT_LISTENING if backend else REFUSED)
         except (ConnectionError, anyio.BrokenResourceError, anyio.EndOfStream):
             return known or RESET
         except OSError:
             return known or TIMED_OUT
-
-
-async def _get(stream: ByteStream, probe: Probe) -> str:
-    page = Page(probe.path)
-    return await get(stream, host=probe.service, page=page, accepts=lambda code: 200 <= code < 400)

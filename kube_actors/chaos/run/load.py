@@ -16,6 +16,7 @@ from kube_actors.chaos.plan import (
     REQUEST_S,
     Application,
     Objects,
+    Page,
     Probe,
     Visit,
     is_node_local,
@@ -36,13 +37,16 @@ from kube_actors.chaos.record import (
     Traffic,
 )
 from kube_actors.chaos.run.dialer import SCRIPTED, Backend, Dialer, Talk
+from kube_actors.chaos.run.disturbances import Disturbances
 from kube_actors.chaos.run.node_balancer import NodeBalancer
-from kube_actors.chaos.run.visits import Visitor
+from kube_actors.chaos.run.visits import Answer, Visitor
+from kube_actors.cluster.faults import FaultHandle
 from kube_actors.proxy import draw_lag_s
 
 _RECHECK_S: Final = 1.0
 """How often a steady load looks for changes that the API has not reported."""
 _PROMPT_S: Final = 0.2
+_UNAVAILABLE: Final = 503
 
 
 @define
@@ -59,6 +63,7 @@ class _Target:
     is_partial: bool = False
     failed_s: float = -math.inf
     turn: int = 0
+    declined: int = 0
     backends: tuple[Backend, ...] = ()
     endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
@@ -89,6 +94,9 @@ class Load:
         self._targets: dict[str, _Target] = {}
         self._routes: dict[Probe, _Target] = {}
         self._pods: dict[str, Object] = {}
+        self._probe_visits: dict[Probe, Visit] = {}
+        self._disturbances = Disturbances()
+        self._counted = math.inf
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
         self._is_stopped = False
         self.stalls: list[tuple[float, float]] = []
@@ -136,7 +144,7 @@ class Load:
                 return NO_ENDPOINT
             target.turn += 1
             backend = target.backends[target.turn % len(target.backends)]
-        return await self._dialer.send(backend, probe, target.cluster_ip, talk, timeout_s)
+        return await self._dialer.send(backend or (target.cluster_ip, probe.port), talk, timeout_s)
 
     def _needs_proxy(self, target: _Target) -> bool:
         """Check whether only a real proxy knows the endpoints, since they are not pods."""
@@ -161,20 +169,30 @@ class Load:
         return target
 
     async def try_out(
-        self, name: str, probe: Probe | None, app: Application, objects: Objects
+        self, name: str, probe: Probe | None, app: Application, objects: Objects, *, is_warm: bool
     ) -> Silence | None:
-        """Send a request to each endpoint of a Service. Returns None if all of them answer."""
+        """Send a request to each endpoint of a Service. Returns None if all of them answer.
+
+        A probe keeps the form in which it succeeded. ``is_warm`` allows its simpler forms.
+        """
         self._remember(objects)
         target, dialer = self._target(name, probe, app, objects), self._dialer
+        pods: dict[Backend | None, Object | None] = {}
+        reasons = []
         if probe and self._needs_proxy(target):
-            reasons = [await dialer.send(None, probe, target.cluster_ip)]
-        else:
-            reasons = [
-                await dialer.send(backend, probe, "")
-                if dialer.sends_packets(backend, probe)
-                else dialer.decide(backend)[0]
-                for backend in target.backends
-            ]
+            pods[None] = None
+        for backend in () if pods else target.backends:
+            if not dialer.sends_packets(backend, probe):
+                reasons.append(dialer.decide(backend)[0])
+            elif probe:
+                pods[backend] = self._pods[backend.uid]
+            else:
+                reasons.append(await dialer.send(backend))
+        if probe and pods:
+            visitor, host = self._visitor(target), public_host(name, objects)
+            visit, of_programs = await visitor.try_probe(probe, pods, host, is_warm=is_warm)
+            self._probe_visits[probe] = visit
+            reasons += of_programs
         if reasons and not any(reasons):
             return None
         is_scripted = {backend.kind for backend in target.backends} == {SCRIPTED}
@@ -192,6 +210,10 @@ class Load:
             return None
         visitor = Visitor(self._dialer, name)
         return await visitor.explore(pods, public_host(name, objects), patience_s)
+
+    def _visitor(self, target: _Target) -> Visitor:
+        address = (target.cluster_ip, target.probe.port) if target.probe else None
+        return Visitor(self._dialer, target.service, address)
 
     def aim(
         self,
@@ -211,7 +233,11 @@ class Load:
         for name, probe in (*probed, *plain):
             target = self._target(name, probe, app, objects)
             target.is_partial = name in partial
-            target.visit = visits.get(name, target.visit)
+            if probe:
+                default = Visit((Page(probe.path, must_succeed=True),))
+                target.visit = self._probe_visits.get(probe, default)
+            else:
+                target.visit = visits.get(name, target.visit)
             self._targets[f"service/{probe}" if probe else name] = target
         served = {name for target in self._targets.values() for name in target.workloads}
         for name, workload in app.workloads.items():
@@ -233,6 +259,7 @@ class Load:
         self.wake()
         self._remember(objects)
         grouped = pods_by_workload(objects)
+        self._disturbances.pods_changed(grouped)
         for name, target in self._targets.items():
             if not target.service:
                 ready = (pod for pod in grouped.get(name, ()) if state_of(pod).state == READY)
@@ -270,7 +297,12 @@ class Load:
                         backends.add(self._dialer.backend(pod, port))
         return found["ready"], found["serving"]
 
-    def wake(self, *_: object) -> None:
+    def fault_changed(self, handle: FaultHandle) -> None:
+        """Note a fault that has begun or ended."""
+        self._disturbances.fault_changed(handle)
+        self.wake()
+
+    def wake(self) -> None:
         """Note a change of faults, pods or endpoints, after which requests may fare differently."""
         self._changed_s = anyio.current_time()
         self._idle.cancel()
@@ -299,11 +331,17 @@ class Load:
         """Begin no further request."""
         self._is_stopped = True
 
+    def close_count(self) -> None:
+        """Count further requests only up to the last failure, so that they dilute no error rate."""
+        self._counted = self._sent
+
     def reset(self) -> None:
         """Forget the requests so far, before another ``run``."""
         self._sent, self._is_stopped, self.stalls = 0, False, []
+        self._disturbances, self._counted = Disturbances(), math.inf
         for target in self._targets.values():
             target.failed, target.requests, target.failed_s = {}, [], -math.inf
+            target.declined = 0
 
     def has_outage(self) -> bool:
         """Check whether the latest requests to all endpoints of some target have failed."""
@@ -370,10 +408,10 @@ class Load:
         is_foreseen = any(map(self._dialer.is_down, suspects))
         if target.write:
             reason = await target.write()
-        elif backend and target.visit.pages:
-            reason = await self._visit(target, backend)
+        elif backend and not target.visit.pages:
+            reason = await self._dialer.send(backend)
         else:
-            reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
+            reason = await self._visit(target, backend)
         latency_s = anyio.current_time() - began_s
         if target.write and latency_s > REQUEST_S:
             reason = TIMED_OUT
@@ -381,11 +419,43 @@ class Load:
             reason = WAITED
         self._record(target, number, Failure(reason, endpoints, is_foreseen), latency_s)
 
-    async def _visit(self, target: _Target, backend: Backend) -> str:
-        def is_stopping() -> bool:
-            return "deletionTimestamp" in self._pods.get(backend.uid, {}).get("metadata", ())
+    async def _visit(self, target: _Target, backend: Backend | None) -> str:
+        async def is_harmless(page: Page, answer: Answer) -> bool:
+            assert backend is not None
+            is_declined = await self._is_declined(target, backend, page, answer)
+            if is_declined:
+                declined.append(page)
+            return is_declined
 
-        return await Visitor(self._dialer, target.service).visit(backend, target.visit, is_stopping)
+        declined: list[Page] = []
+        reason = await self._visitor(target).visit(backend, target.visit, is_harmless)
+        if declined and not reason:
+            target.declined += 1
+        return reason
+
+    async def _is_declined(
+        self, target: _Target, backend: Backend, page: Page, answer: Answer
+    ) -> bool:
+        """Check whether the failed page of a probe only says "send the requests elsewhere".
+
+        If Kubernetes then finds no other pod, the load sees that. But a readiness page that fails
+        on every pod after a disturbance shows that the site is down, even if ``/`` is static.
+        """
+        disturbances = self._disturbances
+        is_deleted = "deletionTimestamp" in self._pods.get(backend.uid, {}).get("metadata", ())
+        if is_deleted or disturbances.is_shutting_down(backend.node):
+            return True
+        if not page.is_readiness or answer.status != _UNAVAILABLE:
+            return False
+        if not disturbances.may_lack_dependency(target.workloads):
+            return True
+        visitor = self._visitor(target)
+        for other in target.backends:
+            if other == backend or self._dialer.is_down(other):
+                continue
+            if not (await visitor.get(other, page, target.visit.uses_tls)).reason:
+                return True
+        return False
 
     def _record(self, target: _Target, number: int, outcome: Failure, latency_s: float) -> None:
         """Note how a request ended. One that succeeded has no reason."""
@@ -418,13 +488,17 @@ class Load:
         """Return the figures of each target so far; none before the first request."""
         return {
             name: evolve(
-                Traffic.of(target.workloads, self._sent, self._rate, target.failed),
+                Traffic.of(target.workloads, self._count(target), self._rate, target.failed),
                 endpoints=target.endpoints,
                 is_cut_short=self._is_failing(target),
+                declined=target.declined,
             )
             for name, target in self._targets.items()
             if self._sent
         }
+
+    def _count(self, target: _Target) -> int:
+        return int(min(self._sent, max(self._counted, max(target.failed, default=0) + 1)))
 
     def probe_requests(self) -> dict[str, list[tuple[float, float, bool]]]:
         """Return each probe's requests, as (time, latency, succeeded)."""

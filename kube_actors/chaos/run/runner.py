@@ -66,6 +66,7 @@ from kube_actors.chaos.run.installation import all_objects, chart_admission, ins
 from kube_actors.chaos.run.load import Load
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.placement import Placement, Rehearsal
+from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.real_pods import (
     lacks_of,
     pod_faults,
@@ -96,6 +97,9 @@ _TAIL_S: Final = 1.0
 _STABLE_S: Final = 10.0
 _AUTOSCALER_S: Final = 20.0
 _LEAD_S, _LAST_WRITES = 3.0, 3
+_PROBATION_POLL_S: Final = 5.0
+"""Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
+_ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
 _CRASHES: Final = ("kill", "container-exit", "oom-kill")
 
 
@@ -190,7 +194,7 @@ class ChaosRun(ClusterRun[Record]):
         self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))
         self._containers = Containers(cluster.faults.machines, self.tasks, self._logs)
         self._survey = Survey(cluster, self._mirror.objects)
-        cluster.faults.listeners.append(self._load.wake)
+        cluster.faults.listeners.append(self._load.fault_changed)
         if cluster.monitor:
             cluster.monitor.subscribe(lambda found: self._stop_for(found, found.object))
         nodes = real_nodes(cluster)
@@ -340,6 +344,7 @@ class ChaosRun(ClusterRun[Record]):
         plan, self._phase = self._plan, "faults"
         schedule = self._choose_schedule()
         self._add(schedule=schedule)
+        self._probation = Probation(self._mirror.objects(), anyio.current_time(), self._may_crash)
         self._mirror.on_change = self._changed
         self._changed({"pods"})
         self._logs.mark()
@@ -381,17 +386,16 @@ class ChaosRun(ClusterRun[Record]):
     async def recover(self) -> None:
         """Wait for the rollouts that the faults began and until all is well, then read back."""
         plan, self._phase = self._plan, "recovery"
-        healed_s = anyio.current_time() - _TAIL_S
         if any(isinstance(entry.fault, RolloutRestart) for entry in self._record.schedule.entries):
             await self._await_rollouts()
         await self._settle(plan.expect)
-        crashes = await self._outlast_crashes(healed_s, 0)
+        if self._probation.has_seen_crash:
+            await self._await_probation()
         if self._writer:
             self._load.stop()
             self._add(writes=await self._writer.read_back(plan.read_timeout_s, self._reads_left_s))
-            await self._outlast_crashes(healed_s, crashes)
-            if (found := self._problem(())) and isinstance(found[0], NotReady):
-                await self._settle(plan.expect)
+        self._load.close_count()
+        await self._await_probation()
 
     async def _await_rollouts(self) -> None:
         """Wait until the rollouts end, or make no progress for ``recover_s``, as kubectl does."""
@@ -408,15 +412,28 @@ class ChaosRun(ClusterRun[Record]):
                 return
             fewest |= moved
 
-    async def _outlast_crashes(self, healed_s: float, known: int) -> int:
-        """After a new crash, wait until all is well for longer than any crashed server had run.
+    def _may_crash(self, pod: Object, image: str) -> bool:
+        """Check whether a container runs a program, or a script that lets it end."""
+        annotations = pod["metadata"].get("annotations", ())
+        return not self._dialer.is_scripted(pod, image) or any(a in annotations for a in _ENDS)
 
-        Otherwise one that crashes a little after each start would seem to have recovered. Returns
-        the number of such crashes since the faults.
+    async def _await_probation(self) -> None:
+        """Wait until the restarted servers have proved that they stay up, and all is well.
+
+        A server that is still down or crashes again after ``recover_s`` has not recovered.
         """
-        if len(lives_s := self._containers.lives_s(healed_s)) > known:
-            await self._settle(self._plan.expect, max(lives_s) + _STABLE_S)
-        return len(self._containers.lives_s(healed_s))
+        plan, probation = self._plan, self._probation
+        deadline_s = anyio.current_time() + plan.recover_s
+        while left_s := probation.left_s(anyio.current_time(), deadline_s, self._record.unfinished):
+            await anyio.sleep(min(math.ceil(left_s), _PROBATION_POLL_S))
+            is_late = anyio.current_time() >= deadline_s
+            if is_late and (found := self._problem(())) and isinstance(found[0], NotReady):
+                self._stop_for(*found, plan.recover_s)
+                await anyio.sleep_forever()
+        # The final reads stop the load, and may change what the user's checks look at.
+        found = self._problem(() if self._writer else plan.expect)
+        if found and (isinstance(found[0], NotReady) or not self._writer):
+            await self._settle(plan.expect)
 
     async def lead_up_to(self, entry: Entry) -> float:
         """Rank the members again after earlier faults, and write just before a crash.
@@ -530,6 +547,7 @@ class ChaosRun(ClusterRun[Record]):
         if "pods" in plurals:
             self._load.pods_changed(objects)
             self._containers.follow(objects)
+            self._probation.follow(objects, anyio.current_time())
         if "endpointslices" in plurals:
             self._load.endpoints_changed(objects)
         # No manifest can keep a pod ready through a restart of all.

@@ -17,6 +17,7 @@ from kube_actors.chaos.plan import (
 from kube_actors.chaos.record import Note, ScriptedProbe, Silence, Unloaded
 from kube_actors.chaos.run.dialer import SCRIPTED, Dialer
 from kube_actors.chaos.run.load import Load
+from kube_actors.chaos.run.visits import WARM_UP_S
 
 Subject = tuple[str, Probe | None]
 """The name of a Service, and the probe that it gets in place of bare connections."""
@@ -88,15 +89,20 @@ async def await_answers(
     plan: Plan, subjects: Sequence[Subject], load: Load, objects: Callable[[], Objects]
 ) -> tuple[dict[Subject, Silence], float]:
     """Wait until each endpoint has answered. Returns the subjects that did not, and the time."""
-    began_s = anyio.current_time()
+    began_s, waited_s = anyio.current_time(), 0.0
     while True:
         current = objects()
         app, silent = Application.of(current), {}
+        is_warm = waited_s >= min(WARM_UP_S, plan.recover_s)
         for name, probe in subjects:
-            if name in app.specs and (silence := await load.try_out(name, probe, app, current)):
+            if name not in app.specs:
+                continue
+            if silence := await load.try_out(name, probe, app, current, is_warm=is_warm):
                 silent[name, probe] = silence
         waited_s, subjects = anyio.current_time() - began_s, list(silent)
-        if all(waited_s >= patience_s(plan, key[1], found) for key, found in silent.items()):
+        is_late = all(waited_s >= patience_s(plan, key[1], found) for key, found in silent.items())
+        # A probe fails only after it has been tried in each of its forms.
+        if is_late and (is_warm or not any(probe for _, probe in silent)):
             return silent, waited_s
         await anyio.sleep(min(1 + waited_s // 30, _PERIOD_S_MAX))
 

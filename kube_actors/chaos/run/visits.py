@@ -1,38 +1,71 @@
 """Finds out, before the faults, how each Service answers, and sends it the load's visits."""
 
-from collections.abc import Callable, Mapping
-from functools import partial
-from typing import Final
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Final, NamedTuple
 
 import anyio
 
 from kube_actors.api import Object
-from kube_actors.chaos.plan import REQUEST_S, Page, Visit, declared_scheme, pages_of
+from kube_actors.chaos.plan import (
+    REQUEST_S,
+    Page,
+    Probe,
+    Visit,
+    declared_scheme,
+    pages_of,
+    probe_pages,
+    redirected_path,
+)
 from kube_actors.chaos.record import TIMED_OUT
-from kube_actors.chaos.run.dialer import REAL, Backend, Dialer
-from kube_actors.chaos.run.http_get import get
+from kube_actors.chaos.run.dialer import PROGRAM, REAL, Backend, Dialer
+from kube_actors.chaos.run.http_get import Get
 
+WARM_UP_S: Final = 60.0
+"""A ready pod may still wait for its database. An error counts as usual only after this long."""
 _FIRST_RESPONSE_S: Final = 10.0
 """A program may load much of its code for its first request."""
-_WARM_UP_S: Final = 60.0
-"""A ready pod may still wait for its database. An error counts as usual only after this long."""
 _PERIOD_S: Final = 2.0
+_REDIRECTS: Final = (301, 302, 303, 307, 308)
+_REDIRECTS_MAX: Final = 5
 _BAD_REQUEST, _NOT_IMPLEMENTED = 400, 501
 
 
+class Answer(NamedTuple):
+    """Why a page failed, or "", and the status and path at which its redirects ended.
+
+    ``status`` is 0 if no response came.
+    """
+
+    reason: str
+    status: int
+    path: str
+
+
 class Visitor:
-    """Gets pages from the pods of the Service ``name``."""
+    """Gets pages from the pods of the Service ``name``.
 
-    def __init__(self, dialer: Dialer, name: str) -> None:
-        self._dialer, self._host = dialer, name.rpartition("/")[2]
+    A request without a backend goes to ``address``, the Service's IP address and port.
+    """
 
-    async def visit(self, backend: Backend, visit: Visit, is_stopping: Callable[[], bool]) -> str:
-        """Get each page in turn, and return why the first of them failed, or ""."""
+    def __init__(self, dialer: Dialer, name: str, address: tuple[str, int] | None = None) -> None:
+        self._dialer, self._name, self._address = dialer, name, address
+
+    async def visit(
+        self,
+        backend: Backend | None,
+        visit: Visit,
+        is_harmless: Callable[[Page, Answer], Awaitable[bool]],
+    ) -> str:
+        """Get each page in turn, and return why the first of them failed, or "".
+
+        ``is_harmless`` judges the failures of all pages but the first.
+        """
         for page in visit.pages:
-            reason, status = await self._get(backend, page, visit.uses_tls, page.accepts)
-            # A pod that is being deleted may fail its probes on purpose while it still serves.
-            if reason and (page is visit.pages[0] or not is_stopping()):
-                return f"{reason} for {page.path}" if status and page.path != "/" else reason
+            answer = await self.get(backend, page, visit.uses_tls)
+            if answer.reason and (page is visit.pages[0] or not await is_harmless(page, answer)):
+                named = page.path if page.must_succeed else "/"
+                is_elsewhere = answer.status and answer.path != named
+                return f"{answer.reason} for {answer.path}" if is_elsewhere else answer.reason
         return ""
 
     async def explore(self, pods: Mapping[Backend, Object], host: str, patience_s: float) -> Visit:
@@ -44,60 +77,96 @@ class Visitor:
             backend
             for backend in pods
             if backend.kind == REAL and backend.port
-            if not await self._dialer.send(backend, None, "")
+            if not await self._dialer.send(backend)
         ]
         if not backends:
             return Visit()
         pod, port = pods[backends[0]], backends[0].port
         scheme = declared_scheme(pod, port)
         if scheme is None:
-            scheme = await self._find_scheme(backends[0])
+            scheme = await self._find_scheme(backends[0], Page("/"))
         if not scheme:
             return Visit()
         uses_tls = scheme == "HTTPS"
-        deadline = anyio.current_time() + min(_WARM_UP_S, patience_s)
+        deadline = anyio.current_time() + min(WARM_UP_S, patience_s)
         pages = [
             await self._calibrate(page, backends, uses_tls, deadline)
             for page in pages_of(pod, port, host)
         ]
         return Visit(tuple(filter(None, pages)), uses_tls)
 
-    async def _find_scheme(self, backend: Backend) -> str:
+    async def try_probe(
+        self,
+        probe: Probe,
+        pods: Mapping[Backend | None, Object | None],
+        host: str,
+        *,
+        is_warm: bool,
+    ) -> tuple[Visit, list[str]]:
+        """Send a probe to each backend. Returns the form that it took, and why each one failed.
+
+        Once the application ``is_warm``, a probe that fails is also tried in its simpler forms.
+        """
+        backend, pod = next(iter(pods.items()))
+        port = backend.port if backend else probe.port
+        pages = probe_pages(probe.path, pod, port, host)
+        scheme = declared_scheme(pod, port) if pod else None
+        # On virtual time, a further request would change the run.
+        if scheme is None and not (backend and backend.kind == PROGRAM):
+            scheme = await self._find_scheme(backend, pages[0])
+        uses_tls, attempts = scheme == "HTTPS", []
+        for page in pages if is_warm else pages[:1]:
+            reasons = [(await self.get(each, page, uses_tls)).reason for each in pods]
+            attempts.append((Visit((page,), uses_tls), reasons))
+            if not any(reasons):
+                return attempts[-1]
+        return attempts[0]
+
+    async def _find_scheme(self, backend: Backend | None, page: Page) -> str:
         """Try plain HTTP and then TLS. Returns "HTTP", "HTTPS", or "" for another protocol."""
-        reason, plain = await self._get(backend, Page("/"), False, timeout_s=_FIRST_RESPONSE_S)
+        page = page._replace(is_shallow=True)
+        reason, plain, _ = await self.get(backend, page, False, timeout_s=_FIRST_RESPONSE_S)
         # An HTTPS server closes a plain connection at once, or explains itself with this status.
         may_use_tls = plain == _BAD_REQUEST or not (plain or reason == TIMED_OUT)
-        if may_use_tls and (await self._get(backend, Page("/"), True))[1]:
+        if may_use_tls and (await self.get(backend, page, True)).status:
             return "HTTPS"
         return "HTTP" if plain else ""
 
     async def _calibrate(
-        self, page: Page, backends: list[Backend], uses_tls: bool, deadline: float
+        self, page: Page, backends: Sequence[Backend], uses_tls: bool, deadline: float
     ) -> Page | None:
         """Return the page with the statuses that persist; None if some pod never answers."""
         while True:
-            responses = [await self._get(backend, page, uses_tls) for backend in backends]
-            statuses = frozenset(status for _, status in responses)
+            tolerant = page._replace(usual_statuses=frozenset(range(1000)))
+            answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]
+            statuses = frozenset(answer.status for answer in answers)
             errors = {status for status in statuses if not page.accepts(status)}
-            has_answered = not any(reason for reason, _ in responses)
-            if (has_answered and errors <= {_NOT_IMPLEMENTED}) or anyio.current_time() >= deadline:
-                return page._replace(usual_statuses=statuses) if has_answered else None
-            await anyio.sleep(_PERIOD_S)
+            has_answered = not any(answer.reason for answer in answers)
+            is_late = anyio.current_time() >= deadline
+            if has_answered and (is_late or errors <= {_NOT_IMPLEMENTED}):
+                return page._replace(usual_statuses=statuses)
+            if not is_late:
+                await anyio.sleep(_PERIOD_S)
+            elif page.is_shallow:
+                return None
+            else:
+                page = page._replace(is_shallow=True)
 
-    async def _get(
-        self,
-        backend: Backend,
-        page: Page,
-        uses_tls: bool,
-        accepts: Callable[[int], bool] = lambda status: True,
-        timeout_s: float = REQUEST_S,
-    ) -> tuple[str, int]:
-        """Return why a request failed, or "", and the response's status, or 0."""
-        statuses = [0]
-
-        def note(status: int) -> bool:
-            statuses.append(status)
-            return accepts(status)
-
-        talk = partial(get, host=self._host, page=page, accepts=note, uses_tls=uses_tls)
-        return await self._dialer.send(backend, None, "", talk, timeout_s), statuses[-1]
+    async def get(
+        self, backend: Backend | None, page: Page, uses_tls: bool, timeout_s: float = REQUEST_S
+    ) -> Answer:
+        """Get a page, and follow its redirects within the site, all on the same backend."""
+        destination = backend or self._address
+        assert destination is not None
+        port = destination.port if isinstance(destination, Backend) else destination[1]
+        host, paths = self._name.rpartition("/")[2], [page.path]
+        while True:
+            request = Get(host, page, page.accepts, uses_tls=uses_tls)
+            reason = await self._dialer.send(destination, request.talk, timeout_s)
+            path = None
+            if request.status in _REDIRECTS and not (reason or page.is_shallow):
+                path = redirected_path(page, request.location, self._name, port)
+            if path is None or path in paths or len(paths) > _REDIRECTS_MAX:
+                return Answer(reason, request.status, page.path)
+            paths.append(path)
+            page = page._replace(path=path, must_succeed=False)

@@ -1,0 +1,39 @@
+"""Tells a pod that only asks for no more requests from a site that has lost a dependency."""
+
+from collections.abc import Collection
+from typing import Final
+
+from kube_actors.chaos.plan import READY, Objects, state_of
+from kube_actors.cluster.faults import FaultHandle
+
+_GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown")
+"""The faults that do nothing but stop pods, which the pods' states then show."""
+
+
+class Disturbances:
+    """What has happened in a run that may explain why a pod reports that it is not ready."""
+
+    def __init__(self) -> None:
+        self._has_other_fault = False
+        self._workloads: set[str] = set()
+        self._shutdowns: list[FaultHandle] = []
+
+    def fault_changed(self, handle: FaultHandle) -> None:
+        """Note a fault that has begun or ended."""
+        self._has_other_fault |= handle.fault.name not in _GRACEFUL
+        if handle.fault.name == "shutdown" and handle not in self._shutdowns:
+            self._shutdowns.append(handle)
+
+    def pods_changed(self, by_workload: Objects) -> None:
+        """Note the workloads that have a pod which is not ready."""
+        for name in by_workload.keys() - self._workloads:
+            if any(state_of(pod).state != READY for pod in by_workload[name]):
+                self._workloads.add(name)
+
+    def is_shutting_down(self, node: str) -> bool:
+        """Check whether a node is stopping its pods, which are not deleted for that."""
+        return any(handle.active and node in handle.targets for handle in self._shutdowns)
+
+    def may_lack_dependency(self, workloads: Collection[str]) -> bool:
+        """Check whether more has happened than that pods of these workloads were stopped."""
+        return self._has_other_fault or not self._workloads.issubset(workloads)
