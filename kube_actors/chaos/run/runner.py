@@ -1,87 +1,33 @@
-"""One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
+"""One run of a chaos test: inject faults under load, await recovery, and record what happened."""
 
-import logging
 import math
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable
 from functools import partial
-from random import Random
-from typing import Any, Final
+from typing import Final
 
 import anyio
-from anyio.abc import TaskStatus
 from attrs import evolve
 
 from kube_actors.api import Object, containers_of
-from kube_actors.campaign import Check, check_failure, find_unknown_name
-from kube_actors.campaign.runner import ClusterRun, CoalescingLoop, settle
+from kube_actors.campaign import check_failure
+from kube_actors.campaign.runner import settle
 from kube_actors.chaos.plan import (
-    READY,
     Application,
-    ClientFile,
     Experiment,
-    Group,
     Objects,
     Plan,
-    WriteCheck,
     combination,
-    crashing_owned_pod,
-    find_groups,
     has_members,
     name_of,
-    pods_by_workload,
-    replica_counts,
     rollout_steps_left,
-    state_of,
     with_members,
 )
-from kube_actors.chaos.record import (
-    CheckFails,
-    Hit,
-    Injection,
-    NoDisks,
-    Note,
-    Notice,
-    NotReady,
-    Phase,
-    Problem,
-    Record,
-    RequestsFail,
-    Stop,
-    UnreadWorkload,
-    Withheld,
-)
-from kube_actors.chaos.run.checks import changed_object, offender
-from kube_actors.chaos.run.clients import (
-    HttpClient,
-    ReadsLeft,
-    StoreClient,
-    Writer,
-    open_file_client,
-)
-from kube_actors.chaos.run.containers import Containers
-from kube_actors.chaos.run.dialer import Dialer
-from kube_actors.chaos.run.helm import FailedInstall, Helm
-from kube_actors.chaos.run.installation import all_objects, chart_admission, install
-from kube_actors.chaos.run.load import Load
-from kube_actors.chaos.run.logs import Logs
-from kube_actors.chaos.run.placement import Placement, Rehearsal
+from kube_actors.chaos.record import CheckFails, Hit, Injection, Notice, NotReady, Record, Withheld
+from kube_actors.chaos.run.checks import changed_object
+from kube_actors.chaos.run.clients import ReadsLeft
 from kube_actors.chaos.run.probation import Probation
-from kube_actors.chaos.run.real_pods import (
-    lacks_of,
-    pod_faults,
-    pod_network_of,
-    real_nodes,
-    spared_volumes,
-    use_disks,
-    why_no_disks,
-    write_back,
-)
-from kube_actors.chaos.run.storage import Storage
-from kube_actors.chaos.run.subjects import await_answers, choose_subjects, explore_services
-from kube_actors.chaos.run.survey import Survey
-from kube_actors.chaos.run.timelines import Timelines
-from kube_actors.cluster import Cluster, Timings
+from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
+from kube_actors.chaos.run.start import ApplicationRun
 from kube_actors.cluster.faults import FaultHandle
 from kube_actors.faults import (
     Drain,
@@ -91,11 +37,9 @@ from kube_actors.faults import (
     UnknownTarget,
     UnsupportedFault,
 )
-from kube_actors.host import is_skipping, real_time_only, skipped_time, skipping_status
+from kube_actors.host import is_skipping, skipping_status
 
 _TAIL_S: Final = 1.0
-_STABLE_S: Final = 10.0
-_AUTOSCALER_S: Final = 20.0
 _LEAD_S, _LAST_WRITES = 3.0, 3
 _PROBATION_POLL_S: Final = 5.0
 """Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
@@ -103,7 +47,7 @@ _ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhe
 _CRASHES: Final = ("kill", "container-exit", "oom-kill")
 
 
-class ChaosRun(ClusterRun[Record]):
+class ChaosRun(ApplicationRun):
     """The run of a plan, which only records. A fork from its checkpoint takes an ``experiment``.
 
     ``reads_left_s`` says when the final reads of the plan's client may end.
@@ -112,232 +56,15 @@ class ChaosRun(ClusterRun[Record]):
     def __init__(
         self, plan: Plan, seed: int, reads_left_s: ReadsLeft, experiment: Experiment | None = None
     ) -> None:
-        super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
-        self._plan, self._reads_left_s, self._experiment = plan, reads_left_s, experiment
-        self._record = Record(seed)
-        self._name_run()
-        self._phase: Phase = "start"
-        self._notes: list[Note] = []
-        self._timelines, self._logs = Timelines(), Logs()
+        super().__init__(plan, seed)
+        self._reads_left_s, self._experiment = reads_left_s, experiment
         self._run_scopes: list[anyio.CancelScope] = []
         self._before: Objects = {}
-        self._writer: Writer | None = None
-        self._placement: Placement | None = None
-        cluster = Cluster(**self._cluster_arguments()) if plan.real_time else None
-        is_real = cluster and real_nodes(cluster)
-        self._storage = Storage(all_objects(plan), "real" if is_real else "simulated")
-        # A rehearsal would override the choices of a scheduler that the user has configured.
-        if cluster and not plan.cluster.keys() & {"scheduler", "scheduler_plugins"}:
-            self._placement = Placement(Rehearsal(seed, cluster.config.nodes, plan).execute())
-
-    def execute(self) -> Record:
-        """Make the run, and remove its files."""
-        try:
-            return super().execute()
-        finally:
-            self._storage.remove_files()
-
-    def _add(self, **observations: Any) -> None:
-        self._record = evolve(self._record, **observations)
+        self._name_run()
 
     def _name_run(self) -> None:
         if experiment := self._experiment:
             self._add(group=experiment.group, title=experiment.title)
-
-    def make_cluster(self) -> Cluster:
-        """Return the plan's cluster."""
-        arguments = self._cluster_arguments()
-        if ours := [*chart_admission(self._plan), *self._storage.admission()]:
-            arguments["admission"] = [*ours, *arguments.get("admission", ())]
-        if self._plan.real_time:
-            arguments["pod_network"] = pod_network_of(self._plan, arguments["pod_network"])
-        return Cluster(**arguments)
-
-    def _cluster_arguments(self) -> dict[str, Any]:
-        plan = self._plan
-        arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
-        arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
-        is_fast = plan.skip_idle or not plan.real_time
-        arguments["timings"] = evolve(arguments["timings"], lazy_leases=is_fast)
-        if self._placement:
-            plugins = arguments.get("scheduler_plugins", ())
-            arguments["scheduler_plugins"] = [*plugins, self._placement.plugin]
-        return arguments
-
-    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
-        """Run ``main``, on skipped time if the plan asks for that."""
-        if not self._plan.skip_idle:
-            super().drive(main)
-            return
-        with (
-            skipped_time(lambda text: self._notes.append(Notice(text))),
-            nullcontext() if self._plan.jumps else real_time_only(),
-        ):
-            if is_skipping() and self.backend == "asyncio":
-                anyio.run(main, backend_options={"loop_factory": CoalescingLoop})
-            else:
-                super().drive(main)
-
-    def logged(self, record: logging.LogRecord) -> None:
-        """Also keep each note on what virtual time does not simulate."""
-        super().logged(record)
-        if text := getattr(record, "not_simulated", ""):
-            self._notes.append(Notice(text))
-
-    async def set_up(self) -> None:
-        """Apply the manifests, and wait until they are ready."""
-        plan, cluster = self._plan, self.cluster
-        if cluster.wiring.address_note:
-            self._notes.append(Notice(cluster.wiring.address_note))
-        self._mirror, self._dialer = cluster.mirror(), Dialer(cluster)
-        lag_s = cluster.config.timings.endpoint_lag_s
-        self._load = Load(self._dialer, plan.load_rate, lag_s, Random(f"{self.seed}/load"))
-        self._containers = Containers(cluster.faults.machines, self.tasks, self._logs)
-        self._survey = Survey(cluster, self._mirror.objects)
-        cluster.faults.listeners.append(self._load.fault_changed)
-        if cluster.monitor:
-            cluster.monitor.subscribe(lambda found: self._stop_for(found, found.object))
-        nodes = real_nodes(cluster)
-        no_disks: NoDisks | None = NoDisks("real time")
-        if nodes:
-            self.tasks.start_soon(self._containers.watch_cpu)
-        if nodes and plan.skip_idle:
-            self._storage.has_disks = (no_disks := why_no_disks(nodes)) is None
-            no_disks = no_disks or await use_disks(cluster.client, all_objects(plan))
-        await self._survey.start()
-        await self._install()
-        await self._await_start()
-        left_out, uneven = await self._await_services()
-        app = Application.of(objects := self._mirror.objects())
-        self._add(application=app, real_pod_faults=pod_faults(cluster))
-        if self._placement:
-            self._notes += self._placement.finish(app)
-        if nodes:
-            self._notes += spared_volumes(app, objects, no_disks)
-        if nodes and plan.skip_idle:
-            await self.tasks.start(write_back, cluster)
-        if plan.write_check:
-            await self._begin_writes(plan.write_check)
-        await self._survey.finish_start()
-        await self._prepare_faults()
-        if self._writer and plan.client:
-            self._load.add_client(
-                self._writer.subject, app, self._mirror.objects(), self._writer.write
-            )
-        objects, visits = self._mirror.objects(), self._record.visits
-        self._load.aim(app, plan.probes, objects, left_out=left_out, partial=uneven, visits=visits)
-        self._add(scripted=self._scripted())
-
-    async def _install(self) -> None:
-        """Install the application, and begin to follow its objects."""
-        plan, client, storage = self._plan, self.cluster.client, self._storage
-        objects, charts = all_objects(plan), plan.installed_charts
-        await storage.prepare(client, [objects[n] for chart in charts for n in chart.span])
-        if is_real := bool(real_nodes(self.cluster)):
-            storage.provision(client, self.tasks)
-        helm = Helm(self.cluster, plan.recover_s, plan.namespace)
-
-        def follow_hooks(plurals: set[str]) -> None:
-            helm.observe(self._mirror.objects())
-            self._follow_containers(plurals)
-
-        if charts:
-            self._mirror.on_change = follow_hooks
-            await self.tasks.start(self._follow)
-        try:
-            await install(plan, client, helm.install)
-        except FailedInstall as failure:
-            self._stop_for(failure.problem, failure.subject, self.now_s)
-            await anyio.sleep_forever()
-        if not is_real:
-            await storage.simulate(client, has_programs=bool(plan.cluster.get("images")))
-        await (self._mirror.catch_up() if charts else self.tasks.start(self._follow))
-
-    async def _await_start(self) -> None:
-        objects = self._mirror.objects()
-        if misspelt := find_unknown_name((*self._plan.always, *self._plan.expect), objects):
-            raise ValueError(misspelt)
-        self._mirror.on_change = self._follow_containers
-        if objects.get("horizontalpodautoscalers"):  # It may not have set its minimum yet.
-            await anyio.sleep(_AUTOSCALER_S)
-        await self._settle(self._plan.always)
-
-    async def _follow(self, task_status: TaskStatus[None]) -> None:
-        async with self._mirror.following():
-            await self._mirror.catch_up()
-            task_status.started()
-            await anyio.sleep_forever()
-
-    def _scripted(self) -> frozenset[str]:
-        return frozenset(
-            container["image"]
-            for pod in self._mirror.objects().get("pods", ())
-            for container in pod["spec"]["containers"]
-            if self._dialer.is_scripted(pod, container["image"])
-        )
-
-    async def _await_services(self) -> tuple[set[str], set[str]]:
-        """Wait until the Services answer. Returns those to leave out, and the uneven ones."""
-        plan, objects = self._plan, self._mirror.objects
-        subjects = choose_subjects(plan, objects(), self._dialer)
-        self._notes += subjects.notes
-        silent, waited_s = await await_answers(plan, subjects.services, self._load, objects)
-        silences = {name: silence for (name, probe), silence in silent.items() if not probe}
-        self._add(silences=silences, excluded=tuple(plan.excluded_services))
-        for (_, probe), silence in silent.items():
-            if probe:
-                self._stop_for(RequestsFail(silence.reason), str(probe), round(waited_s))
-                await anyio.sleep_forever()
-        uneven = {name for name, silence in silences.items() if silence.answering}
-        left_out = subjects.left_out | (silences.keys() - uneven)
-        plain = [name for name, probe in subjects.services if not probe and name not in left_out]
-        self._add(visits=await explore_services(plan, plain, self._load, objects()))
-        return left_out, uneven
-
-    async def _begin_writes(self, check: WriteCheck) -> None:
-        plan, objects, app = self._plan, self._mirror.objects, self._record.application
-        client: StoreClient
-        if isinstance(check, ClientFile):
-            if not app.workloads:
-                raise ValueError("--client has nothing to talk to: the manifests have no pod")
-            client = await self.tasks.start(
-                open_file_client, check, self.cluster, plan.namespace, objects, self._logs
-            )
-            subject = self._survey.written_to(app)
-            tag = app.workloads[min(app.workloads)].object["metadata"]["uid"][:6]
-        else:
-            target, client = check.write.target, HttpClient(check, self._load)
-            for probe in dict.fromkeys((target, check.read.target)):
-                self._load.route(probe, app, objects())
-            # A UID follows the seed on virtual time, and is new in each real run.
-            service = await self.cluster.client.get("services", target.service, target.namespace)
-            subject, tag = target.service_name, service["metadata"]["uid"][:6]
-        writer = self._writer = Writer(check, client, tag, lambda: self.now_s)
-        writer.subject = subject
-        if plan.requests and not plan.client:
-            self._load.add_writes(plan.requests.write.target, writer.write)
-        if problem := await writer.begin(plan.first_write_timeout_s):
-            self._stop_for(problem, subject, plan.first_write_timeout_s)
-            await anyio.sleep_forever()
-        self._notes += (UnreadWorkload(*each) for each in writer.unread.items())
-
-    async def _prepare_faults(self) -> None:
-        """Find the groups of pods and their primaries. The run's clock starts again after this."""
-        writer, survey = self._writer, self._survey
-        app = self._record.application
-
-        def groups() -> tuple[Group, ...]:
-            found = find_groups(app, survey.ever, survey.lately)
-            # The Python programs of one application often share an image, without being replicas.
-            return tuple(g for g in found if self._plan.real_time or len(g.workloads) == 1)
-
-        if groups() or (writer and self._plan.real_time):
-            await survey.measure(writer.burst if writer else None)
-        self._add(groups=groups())
-        if writer:
-            if self._plan.client and not self._load.has_targets:
-                writer.subject = survey.written_to(app)
-            writer.restart_clock()
 
     async def disturb(self) -> None:
         """Inject the faults while the load runs, and heal them."""
@@ -430,9 +157,7 @@ class ChaosRun(ClusterRun[Record]):
             if is_late and (found := self._problem(())) and isinstance(found[0], NotReady):
                 self._stop_for(*found, plan.recover_s)
                 await anyio.sleep_forever()
-        # The final reads stop the load, and may change what the user's checks look at.
-        found = self._problem(() if self._writer else plan.expect)
-        if found and (isinstance(found[0], NotReady) or not self._writer):
+        if self._problem(plan.expect):
             await self._settle(plan.expect)
 
     async def lead_up_to(self, entry: Entry) -> float:
@@ -535,12 +260,6 @@ class ChaosRun(ClusterRun[Record]):
             found.append(Injection(hit, str(handle), tuple(handle.warnings), handle.error))
         return found
 
-    def _stop_for(self, problem: Problem, obj: str, waited_s: float | None = None) -> None:
-        if self._record.stop is None:
-            context = self._mirror.revision, self.cluster.faults.suspects()
-            self._add(stop=Stop(problem, obj, self._phase, self.now_s, waited_s, *context))
-        self.stop()
-
     def _changed(self, plurals: set[str]) -> None:
         objects = self._mirror.objects()
         self._timelines.changed(self.now_s, plurals, objects, self._record.application)
@@ -555,41 +274,3 @@ class ChaosRun(ClusterRun[Record]):
         if text := check_failure(always, objects):
             self._stop_for(CheckFails(text), changed_object(self._before, objects))
         self._before = objects
-
-    def _follow_containers(self, plurals: set[str]) -> None:
-        if "pods" in plurals:
-            self._containers.follow(self._mirror.objects())
-
-    async def _settle(self, checks: Sequence[Check], stable_s: float = _STABLE_S) -> None:
-        async def problem() -> tuple[Problem, str] | None:
-            return self._problem(checks)
-
-        timeout_s = self._plan.recover_s
-        if found := await settle(problem, timeout_s=timeout_s, stable_s=stable_s):
-            obj = found[1] or offender(checks, self._mirror.objects())
-            self._stop_for(found[0], obj, timeout_s)
-            await anyio.sleep_forever()
-
-    def _lost_pods(self, objects: Objects) -> list[str]:
-        """Return the bare pods that the sweep has deleted, which are not waited for."""
-        counts = replica_counts(objects) if self._record.group else self._timelines.ready
-        return [n for n in self._timelines.ready if n not in counts and n.startswith("pod/")]
-
-    def _problem(self, checks: Sequence[Check]) -> tuple[Problem, str] | None:
-        """Return what is not well, and with which object."""
-        objects = self._mirror.objects()
-        counts, lost = replica_counts(objects), self._lost_pods(objects)
-        for name in {**self._timelines.ready, **counts}:
-            ready, desired = counts.get(name, (0, 1))
-            if ready < desired and name not in lost:
-                pods = map(state_of, pods_by_workload(objects).get(name, ()))
-                pod = next((pod for pod in pods if pod.state != READY), None)
-                return NotReady(ready, desired, pod), name
-        if self._phase == "recovery" and (crashing := crashing_owned_pod(objects)):
-            return NotReady(0, 1, crashing), crashing.name
-        writes = self._timelines.requests.get("API")
-        if writes and not writes[-1][2]:
-            return RequestsFail(), "API"
-        if failing := self._load.failing(lost):
-            return RequestsFail(failing[0]), failing[1]
-        return (CheckFails(text), "") if (text := check_failure(checks, objects)) else None
