@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from kube_actors.chaos import Plan, Result, Row
 
 _WHOLE_LOGS_MAX = 200
-"""After this many runs, one that passed keeps only the last lines of its logs."""
+"""After this many runs, a run that passed keeps only the last lines of its logs, and no record."""
 _LOG_LINES = 100
 _PLAIN_NAMES = {"-", "base", "chart", "deploy", "helm", "k8s", "kubernetes", "manifests"}
 
@@ -255,6 +255,9 @@ class _Test:
             )
         if len(self.results) >= _WHOLE_LOGS_MAX and not result.violation:
             del result.pod_logs[:-_LOG_LINES]
+            result.record = None
+        if self._campaign.report is None:
+            result.record = None
         self.results.append(result)
         self._print(result)
 

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from kube_actors import chaos
 from kube_actors.chaos.record import Read, WriteHistory
+from kube_actors.chaos.record.files import read_record
 from kube_actors.chaos.run import logs
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers import Write
@@ -39,6 +40,7 @@ def test_the_page_has_the_lines_at_the_fault_and_the_file_has_all(tmp_path):
     assert f"# 10.0.0.1 {POD}\n" in text
     report(tmp_path)
     assert [path.name for path in tmp_path.glob("*.log")] == ["run-1.log"]
+    assert read_record(tmp_path / "run-1.json.gz").pod_logs
 
 
 @pytest.mark.system("chromium")

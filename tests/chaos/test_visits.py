@@ -321,3 +321,4 @@ def test_a_flask_site_is_down_with_its_redis_by_default(tmp_path):
     assert code == 0, output
     assert "web is down whenever redis is" in output, output
     assert "requests got status 500" in output, output
+    assert "it needs redis, which was down" in output, output

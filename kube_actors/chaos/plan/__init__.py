@@ -36,7 +36,14 @@ from kube_actors.chaos.plan.experiments import (
     kill_duration_s,
     sweep,
 )
-from kube_actors.chaos.plan.groups import Group, Packets, find_groups, has_members, with_members
+from kube_actors.chaos.plan.groups import (
+    Group,
+    Packets,
+    find_groups,
+    find_links,
+    has_members,
+    with_members,
+)
 from kube_actors.chaos.plan.patches import patched
 from kube_actors.chaos.plan.plan import (
     DEFAULT_CLASS,
@@ -90,6 +97,7 @@ __all__ = [
     "Group",
     "Packets",
     "find_groups",
+    "find_links",
     "with_members",
     "DEFAULT_CLASS",
     "HEALTH_CHECK_S",

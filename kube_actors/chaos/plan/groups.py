@@ -75,6 +75,18 @@ def find_groups(app: Application, ever: Packets, lately: Packets) -> tuple[Group
     return tuple(Group(unit, ranked(pods_of(unit), lately)) for unit in found)
 
 
+def find_links(
+    app: Application, packets: Packets, known: Mapping[str, Sequence[str]]
+) -> dict[str, tuple[str, ...]]:
+    """Map each workload to the others that its pods talk to, in the packets or as ``known``."""
+    owners = {name_of(pod): name for name, each in app.workloads.items() for pod in each.pods}
+    links = {name: set(others) for name, others in known.items()}
+    for source, destination in packets:
+        if source in owners and destination in owners and owners[source] != owners[destination]:
+            links.setdefault(owners[source], set()).add(owners[destination])
+    return {name: tuple(sorted(others)) for name, others in sorted(links.items())}
+
+
 def _image(workload: Workload) -> str:
     return str(workload.template["spec"]["containers"][0]["image"])
 

@@ -17,6 +17,7 @@ from kube_actors.campaign.report import (
     junit,
 )
 from kube_actors.chaos.plan import READY, short_name
+from kube_actors.chaos.record import write_record
 from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.report.findings import FindingText, findings_of
 from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
@@ -79,7 +80,7 @@ def write_report(
     is_out_of_time: bool = False,
     error: str = "",
 ) -> Path:
-    """Write ``report.html``, ``junit.xml``, each run's logs, and ``remedies.yaml`` if one helped.
+    """Write ``report.html``, ``junit.xml``, each run's logs and record, and the remedies.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
     the verdict, if remedies were tried, and ``name`` the application's. A test that is not complete
@@ -91,6 +92,9 @@ def write_report(
         f"seed {key}" if isinstance(key, int) else key: text for key, text in replays.items()
     }
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
+    for number, result in enumerate(results):
+        if result.record:
+            write_record(directory / f"run-{number}.json.gz", result.record)
     cells: list[Sequence[str | Text]] = [
         (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
         for group, line in zip(folded(rows), table(rows), strict=True)

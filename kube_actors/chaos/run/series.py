@@ -114,6 +114,7 @@ class SeriesRun(ChaosRun):
         self._record = Record(
             record.seed,
             application=record.application,
+            links=record.links,
             silences=record.silences,
             visits=record.visits,
             excluded=record.excluded,

@@ -22,6 +22,7 @@ from kube_actors.chaos.plan import (
     WriteCheck,
     crashing_owned_pod,
     find_groups,
+    find_links,
     pods_by_workload,
     replica_counts,
     state_of,
@@ -291,7 +292,7 @@ class ApplicationRun(ClusterRun[Record]):
 
         if groups() or (writer and self._plan.real_time):
             await survey.measure(writer.burst if writer else None)
-        self._add(groups=groups())
+        self._add(groups=groups(), links=find_links(app, survey.ever, self._record.links))
         if writer:
             if self._plan.client and not self._load.has_targets:
                 writer.subject = survey.written_to(app)

@@ -17,6 +17,11 @@ from tests.chaos.judge.test_own_events import KILLING, event
 from tests.chaos.test_causes import WEB, application, kill, record_of
 
 SITE, DB, CACHE = (f"service/default/{name}" for name in ("web", "db", "cache"))
+THROUGH_API = {
+    WEB: ("deployment/default/api",),
+    "deployment/default/api": ("deployment/default/db",),
+    "deployment/default/db": ("deployment/default/cache",),
+}
 ERROR = "got status 500"
 
 
@@ -118,6 +123,10 @@ def site_and_stores(seconds, reason=ERROR, changes=None, stores=("db",), **field
             kinds.Dependency((CACHE,), 0),
         ),
         (site_and_stores(range(11, 90), links={WEB: ("deployment/default/other",)}), None),
+        (
+            site_and_stores(range(11, 90), stores=("db", "cache"), links=THROUGH_API),
+            kinds.Dependency((DB,), 0),
+        ),
     ],
 )
 def test_a_site_needs_the_store_whose_outage_its_failures_follow(record, cause):

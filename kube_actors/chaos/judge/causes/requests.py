@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from attrs import evolve
@@ -114,7 +114,7 @@ class _Chain:
         if self.is_taken_by_faults:
             faults = _faults_of(self.lost)
             cause = self._why_no_pod_was_left(faults)
-        elif needs := [each for each in others if self._depends_on(each)]:
+        elif needs := self._needed([each for each in others if self._follows(each)]):
             faults = [hit for each in needs for hit in _faults_of(each.lost)]
             lingered_s = self.harm.end_s - max(each.harm.end_s for each in needs)
             cause = kinds.Dependency(_one_name_each(needs), max(lingered_s, 0))
@@ -147,18 +147,21 @@ class _Chain:
             return colocated(record, workload, first, count) or kinds.SeveralHit(count, True)
         return self._why_some_failed()[0] if set(names) <= set(GRACEFUL) else None
 
-    def _depends_on(self, other: "_Chain") -> bool:
-        """Check whether this subject's failures follow from another subject's outage."""
+    def _follows(self, other: "_Chain") -> bool:
+        """Check whether running pods began to fail while faults had taken another subject."""
         if not (other.is_taken_by_faults and set(self.names).isdisjoint(other.names)):
             return False
         begin_s, end_s = other.harm.begin_s - REQUEST_S, other.harm.end_s + REQUEST_S
         if not (self.names and begin_s <= self.harm.begin_s <= end_s):
             return False
-        if self.harm.reason in (NODE_DOWN, STOPPED) and any(loss.by for loss in self._losses):
-            return False  # These requests never came to a running pod.
-        reached = _reachable(self._record.links, self.names)
-        if reached:
-            return not reached.isdisjoint(other.names)
+        has_lost_pod = any(loss.by for loss in self._losses)
+        return not (has_lost_pod and self.harm.reason in (NODE_DOWN, STOPPED))
+
+    def _needed(self, others: Sequence["_Chain"]) -> list["_Chain"]:
+        """Return those of the subjects that this subject is shown to need."""
+        if rings := list(_rings(self._record.links, self.names)):
+            near = ([each for each in others if not ring.isdisjoint(each.names)] for ring in rings)
+            return next(filter(None, near), [])
         # Without packets, only an experiment shows it: the faults touched nothing else.
         touched = {
             name
@@ -166,7 +169,8 @@ class _Chain:
             for name in self._record.pods
             if hit.begin_s <= self.harm.end_s and victims(self._record.pods, (name,), hit)
         }
-        return touched <= set(other.names) and len(self._record.hits) == 1
+        is_sole = len(self._record.hits) == 1
+        return [each for each in others if is_sole and touched <= set(each.names)]
 
     def _why_some_failed(self) -> tuple[Cause | None, list[Hit]]:
         """Explain failures by the losses around them, if those cover most of the failures."""
@@ -280,14 +284,12 @@ def _one_name_each(chains: Iterable[_Chain]) -> tuple[str, ...]:
     return tuple(sorted(names.values()))
 
 
-def _reachable(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> set[str]:
-    """Return the other workloads that these exchange packets with, directly or through others."""
-    found, pending = set(workloads), list(workloads)
-    while pending:
-        new = set(links.get(pending.pop(), ())) - found
-        found |= new
-        pending += new
-    return found - set(workloads)
+def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iterator[set[str]]:
+    """Yield the workloads that these talk to, then the workloads that those talk to, and so on."""
+    seen, ring = set(workloads), set(workloads)
+    while ring := {other for name in ring for other in links.get(name, ())} - seen:
+        seen |= ring
+        yield ring
 
 
 def stops_all(workload: Workload) -> bool:
