@@ -191,6 +191,7 @@ RAW_WRITERS = {
     "campaign/runner/forks.py": {"rmtree"},
     "chaos/run/helm.py": {"write_private"},
     "chaos/run/storage.py": {"remove_tree"},
+    "chaos/search/chart_values.py": {"copyfile", "copytree", "write_bytes", "write_text"},
     "cli/next_commands.py": {"rmdir", "unlink", "write_private"},
     "cluster/assembly.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},

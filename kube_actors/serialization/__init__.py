@@ -53,6 +53,7 @@ from kube_actors.serialization.private_files import (
     private_opener,
     remove_tree,
 )
+from kube_actors.serialization.record_codec import RecordCodec
 from kube_actors.serialization.remedies_file import write_remedies
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
@@ -86,6 +87,7 @@ __all__ = [
     "SECRET_BYTES_MAX",
     "STDIN",
     "BadArgument",
+    "RecordCodec",
     "StrictConverter",
     "checked",
     "checked_as",
