@@ -96,6 +96,7 @@ class Load:
         self._pods: dict[str, Object] = {}
         self._probe_visits: dict[Probe, Visit] = {}
         self._disturbances = Disturbances()
+        self._began_s = 0.0
         self._counted = math.inf
         self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
         self._is_stopped = False
@@ -309,7 +310,7 @@ class Load:
 
     async def run(self, tasks: TaskGroup) -> None:
         """Send requests until ``stop``."""
-        began_s = anyio.current_time()
+        began_s = self._began_s = anyio.current_time()
         while True:
             await anyio.sleep_until(now_s := began_s + self._sent / self._rate)
             if self._is_stopped:
@@ -333,7 +334,8 @@ class Load:
 
     def close_count(self) -> None:
         """Count further requests only up to the last failure, so that they dilute no error rate."""
-        self._counted = self._sent
+        # A steady load adds to ``_sent`` only when it wakes up, so the clock gives the number.
+        self._counted = math.ceil((anyio.current_time() - self._began_s) * self._rate) + 1
 
     def reset(self) -> None:
         """Forget the requests so far, before another ``run``."""
