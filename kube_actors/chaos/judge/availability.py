@@ -3,7 +3,13 @@
 from collections.abc import Iterator
 
 from kube_actors.campaign import Exempted
-from kube_actors.chaos.judge.exemptions import LEFT_OUT, NO_LIMIT, RESTART, SILENT_ENDPOINT
+from kube_actors.chaos.judge.exemptions import (
+    DECLINED_PROBE,
+    LEFT_OUT,
+    NO_LIMIT,
+    RESTART,
+    SILENT_ENDPOINT,
+)
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
@@ -40,6 +46,9 @@ def _left_out(record: Record) -> Iterator[Exempted]:
     for name, silence in record.silences.items():
         if silence.answering:
             yield Exempted(SILENT_ENDPOINT, name)
+    for name, traffic in record.traffic.items():
+        if traffic.declined:
+            yield Exempted(DECLINED_PROBE, name)
 
 
 def _exceeded(limits: Limits, record: Record) -> Iterator[RunFinding]:

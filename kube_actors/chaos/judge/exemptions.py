@@ -28,6 +28,10 @@ SILENT_ENDPOINT: Final = Exemption(
     "Some endpoints of a Service did not answer before any fault, so recovery needs only one that "
     "does.",
 )
+DECLINED_PROBE: Final = Exemption(
+    "declined-probe",
+    "A stopping or unready pod failed only the page of its probe, and visitors were served.",
+)
 BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing replaces.")
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."
@@ -83,6 +87,7 @@ EXEMPTIONS: Final = (
     RESTART,
     LEFT_OUT,
     SILENT_ENDPOINT,
+    DECLINED_PROBE,
     BARE_POD,
     RECOVERED_CRASH,
     FAILED_JOB,

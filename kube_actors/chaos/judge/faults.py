@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from kube_actors.campaign import Exempted, Exemption
 from kube_actors.chaos.judge.exemptions import MISSED_FAULT, UNREACHABLE_POD
-from kube_actors.chaos.judge.own_events import is_probe_under_pause, pod_of
+from kube_actors.chaos.judge.own_events import is_probe_under_fault, pod_of
 from kube_actors.chaos.plan import Plan, name_of
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
@@ -62,8 +62,8 @@ def find_crashes(record: Record) -> list[Exit]:
     """Return the containers that ended by themselves, and were not meant to.
 
     A fault explains one exit of each container that it hit. Further ones, such as failures to boot
-    after a power cut, are crashes. A pause explains an exit only if a probe found the container
-    frozen, and the kubelet then ended it.
+    after a power cut, are crashes. A pause or a partition explains an exit only if a probe failed
+    meanwhile, and the kubelet then ended the container.
     """
     explained: set[tuple[int, str, str]] = set()
     crashes = []
@@ -83,13 +83,12 @@ def find_crashes(record: Record) -> list[Exit]:
 
 
 def _has_kubelet_end(hit: Hit, ended: Exit, record: Record) -> bool:
-    """Check whether the kubelet ended a container because it failed its probe under a pause."""
-    follows_pause = hit.fault.name == "pause" and hit.begin_s <= ended.seen_s
-    return follows_pause and any(
+    """Check whether the kubelet ended a container because a fault made its probe fail."""
+    return hit.begin_s <= ended.seen_s and any(
         event.get("reason") == "Killing"
         and pod_of(event) == ended.pod
         and event.get("message", "").startswith(f"Container {ended.container} ")
-        and is_probe_under_pause(event, hit, record.epoch_s)
+        and is_probe_under_fault(event, hit, ended.node, record.epoch_s)
         for event in record.objects.get("events", ())
     )
 

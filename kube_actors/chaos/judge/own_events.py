@@ -58,10 +58,10 @@ def _is_within(event: Object, hits: Sequence[Hit], epoch_s: float) -> bool:
     )
 
 
-def is_probe_under_pause(event: Object, hit: Hit, epoch_s: float) -> bool:
-    """Check whether an Event tells only of probes that failed while this fault froze their pod."""
-    is_paused = hit.fault.name == "pause" and pod_of(event) in hit.targets
-    return is_paused and _is_of_probe(event) and _is_within(event, [hit], epoch_s)
+def is_probe_under_fault(event: Object, hit: Hit, node: str, epoch_s: float) -> bool:
+    """Check whether an Event tells only of probes that this fault made fail, on a pod's node."""
+    is_able = _fails_probes(hit, pod_of(event), node)
+    return is_able and _is_of_probe(event) and _is_within(event, [hit], epoch_s)
 
 
 def pod_of(event: Object) -> str:

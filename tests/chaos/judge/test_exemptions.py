@@ -62,6 +62,12 @@ STANDBY, RIGHT = ["ab !"] * 3, ["ab"] * 3
 
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
+    (
+        "declined-probe",
+        (LIMITED, record(traffic=down((), declined=9))),
+        (LIMITED, OUTAGE),
+        "max-outage",
+    ),
     ("no-limit", (PLAN, OUTAGE), (LIMITED, OUTAGE), "max-outage"),
     (
         "no-limit",

@@ -4,9 +4,10 @@ from datetime import UTC, datetime
 
 import pytest
 
+from kube_actors import faults
 from kube_actors.chaos.judge import judge_run
 from kube_actors.chaos.judge.own_events import without_own_events
-from tests.chaos.judge.records import PLAN, ended, record
+from tests.chaos.judge.records import NODE, PLAN, POD, ended, injected, record
 
 KILLING = "Container main failed liveness probe, will be restarted"
 
@@ -53,3 +54,18 @@ def test_only_our_notices_and_probes_of_a_paused_pod_are_left_out(found, is_ours
 def test_a_pause_explains_only_the_restart_by_a_probe_that_it_failed(events, exits_s, crashes_s):
     found = record(objects={"events": events}, exits=tuple(map(ended, exits_s)))
     assert [crash.seen_s for crash in judge_run(PLAN, found).crashes] == crashes_s
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_crash"),
+    [
+        (faults.Partition(POD), False),
+        (faults.Pause(NODE), False),
+        (faults.Partition("pod/default/db-0"), True),
+        (faults.Partition([POD, "pod/default/db-0"]), True),
+    ],
+)
+def test_a_restart_by_a_probe_is_a_crash_unless_a_fault_cut_off_the_pod_itself(fault, is_crash):
+    objects = {"events": [event("Killing", KILLING, 8)]}
+    found = record(objects=objects, exits=(ended(10),), injections=(injected(fault, 1, 9),))
+    assert bool(judge_run(PLAN, found).crashes) == is_crash
