@@ -8,6 +8,7 @@ from kube_actors.chaos.judge.causes import victims
 from kube_actors.chaos.plan import short_name
 from kube_actors.chaos.record import Traffic
 from kube_actors.chaos.report.result import Result
+from kube_actors.chaos.report.rows import twins
 
 _OUTAGE_S_MIN: Final = 5.0
 """A shorter outage can hide behind one timeout or retry."""
@@ -39,11 +40,12 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
     shared: Counter[tuple[str, str]] = Counter()
     outages: Counter[tuple[str, str]] = Counter()
     for result in (result for result in results if len(result.hits) == 1):
-        hit = _workloads_hit(result)
-        for needs, down in result.traffic.items():
+        hit, hidden = _workloads_hit(result), twins(result)
+        measured = {name: each for name, each in result.traffic.items() if name not in hidden}
+        for needs, down in measured.items():
             if down.outage_s < _OUTAGE_S_MIN or hit.isdisjoint(down.workloads):
                 continue
-            for subject, traffic in result.traffic.items():
+            for subject, traffic in measured.items():
                 if not hit.isdisjoint(traffic.workloads):
                     continue
                 if _overlap_s(traffic, *down.worst) < _SHARE_MIN * down.outage_s:

@@ -183,3 +183,17 @@ def test_a_remedy_is_marked_until_it_has_been_tried():
     (row,) = chaos.worst_rows([result])
     assert (row.advice, row.to_data()["tried"]) == ("replicas: 2 (untried)", False)
     assert evolve(row, helps=False).advice == "replicas: 2"
+
+
+@pytest.mark.parametrize(("events", "advice"), [([], ""), ([event("Killing", KILLING, 40)], "own")])
+def test_a_liveness_probe_that_needs_the_store_gets_a_remedy(events, advice):
+    result = conclude(PLAN, site_and_stores(range(11, 90), objects={"events": events}))
+    (row,) = (row for row in chaos.worst_rows([result]) if row.weakness.subject == SITE)
+    assert (bool(row.advice), advice in row.advice) == (bool(advice), True)
+
+
+@pytest.mark.parametrize(("last", "waits"), [("a", ()), ("", ("no replacement",))])
+def test_a_gap_between_two_pods_does_not_mean_that_nothing_replaces_the_first(last, waits):
+    changes, traffic = {0: "a", 10: "", 20: last}, {SITE: failing(range(10, 20), NO_ENDPOINT)}
+    record = record_of(application("a"), changes, [pod_kill("web-0", 10)], traffic=traffic)
+    assert of_site(record).waits == waits

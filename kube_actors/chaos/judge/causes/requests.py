@@ -250,7 +250,9 @@ class _Chain:
         away = {name for hit in active if hit.fault.name not in GRACEFUL for name in hit.targets}
         pods = pods_at(self._record.pods, self.names, time_s)
         if not pods or (self._workloads[0].kind == "Pod" and pods[0].state == TERMINATING):
-            return "no replacement"
+            timelines = (self._record.pods[name] for name in self.names)
+            is_replaced = self._workloads[0].kind != "Pod" and any(t[-1][1] for t in timelines)
+            return None if is_replaced else "no replacement"
         pod = min(pods, key=lambda found: found.state == TERMINATING)
         if pod.state == TERMINATING:
             return "node away" if pod.node in away else "slow stop"

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from typing import Final, assert_never
 
 from kube_actors.api import Object
-from kube_actors.chaos.judge.causes import kinds
+from kube_actors.chaos.judge.causes import Blocker, kinds
 from kube_actors.chaos.plan import PodState, Workload, majority, short_name, why_together
 from kube_actors.chaos.report import remedies
 from kube_actors.chaos.report.causes.settings import budget_terms, fields
@@ -52,7 +52,10 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.UnlimitedDrains():
             return "no budget limits the drains", Remedy("add a PodDisruptionBudget")
         case kinds.Dependency():
-            return _dependency(cause, diagnosis.subject, evidence), Remedy()
+            restarts = (each for each in diagnosis.obstacles if each.has(Blocker.PROBE_RESTART))
+            is_restarted = any(each.had_started for each in restarts)
+            advice = "let its liveness probe check only its own process" if is_restarted else ""
+            return _dependency(cause, diagnosis.subject, evidence), Remedy(advice)
         case kinds.EarlyStop():
             text = evidence + _assumption(workload, result.scripted)
             return text, remedies.sleep_before_stop(workload)
@@ -106,7 +109,7 @@ def _dependency(cause: kinds.Dependency, subject: str, evidence: str) -> str:
         text = f"it needs at least one of {', '.join(names)}, which were down"
     text += f": {evidence}"
     if cause.lingered_s >= _LINGER_MIN_S:
-        text += f"; it failed for {seconds(cause.lingered_s)} longer"
+        text += f"; it recovered {seconds(cause.lingered_s)} after {' and '.join(names)}"
     return text
 
 
