@@ -9,6 +9,7 @@ from attrs import evolve
 from kube_actors import NodeSpec, chaos, faults
 from kube_actors.chaos.plan.application import Application, state_of
 from kube_actors.chaos.plan.experiments import combination, sweep
+from kube_actors.chaos.plan.visits import Page, Visit
 from kube_actors.chaos.record.events import Hit, Injection, NoDisks
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
@@ -131,6 +132,19 @@ def outage(hit, down):
 )
 def test_a_dependency_needs_an_outage_that_nothing_else_explains(runs, lines):
     assert list(map(str, find_dependencies([outage(*run) for run in runs]))) == lines
+
+
+@pytest.mark.parametrize(
+    ("down", "talks", "is_warned"),
+    [("db", True, True), ("db web", True, False), ("db", False, False)],
+)
+def test_a_site_whose_pages_do_not_need_its_database_gets_a_warning(down, talks, is_warned):
+    result, web, db = outage("db", down), "service/default/web", "service/default/db"
+    result.visits = {web: Visit((Page("/", usual_statuses=frozenset({200})),)), db: Visit()}
+    services = result.application.services
+    result.links = {services[web][0]: services[db]} if talks else {}
+    warning = "warning: web talks to db, but its pages worked while db was down"
+    assert any(line.startswith(warning) for line in chaos.remarks([result], [])) == is_warned
 
 
 def test_a_service_whose_endpoints_a_program_writes_has_the_workloads_behind_them():

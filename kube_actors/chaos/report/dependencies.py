@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from kube_actors.chaos.judge.causes import victims
 from kube_actors.chaos.plan import short_name
 from kube_actors.chaos.record import Traffic
+from kube_actors.chaos.report.phrases import counted
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import twins
 
@@ -26,13 +27,37 @@ class Dependency(NamedTuple):
     def __str__(self) -> str:
         both = self.subject, self.needs
         subject, needs = (short_name(name, both) for name in both)
-        count = f"{self.shared} of {self.outages} outage{'s' * (self.outages != 1)}"
+        count = f"{self.shared} of {counted(self.outages, 'outage')}"
         if self.shared == self.outages:
             return f"{subject} is down whenever {needs} is ({count})"
         return f"{subject} is sometimes down when {needs} is ({count})"
 
 
 def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
+    """Return the pairs of which one Service was down with the other in some run."""
+    return [pair for pair in _compare_outages(results) if pair.shared]
+
+
+def untested_stores(results: Sequence[Result]) -> list[Dependency]:
+    """Return each site that talks to a server without HTTP, and was never down with that server.
+
+    The pages that the load gets may then be static, and so prove nothing about that server's loss.
+    """
+    visits = {name: visit for result in results for name, visit in result.visits.items()}
+    sites = {name for name, visit in visits.items() if visit.pages}
+    talking = {
+        (subject, needs)
+        for result in results
+        for subject in sites
+        for needs in visits.keys() - sites
+        for workload in result.application.services.get(subject, ())
+        if {*result.links.get(workload, ())} & {*result.application.services.get(needs, ())}
+    }
+    pairs = _compare_outages(results)
+    return [pair for pair in pairs if not pair.shared and (pair.subject, pair.needs) in talking]
+
+
+def _compare_outages(results: Sequence[Result]) -> list[Dependency]:
     """Compare the outages of the runs that had one fault.
 
     A shared outage counts only if the fault hit no other workload, which could be its cause too.
@@ -53,7 +78,7 @@ def find_dependencies(results: Sequence[Result]) -> list[Dependency]:
                 elif hit <= set(down.workloads):
                     outages[subject, needs] += 1
                     shared[subject, needs] += 1
-    return [Dependency(*pair, count, outages[pair]) for pair, count in sorted(shared.items())]
+    return [Dependency(*pair, shared[pair], count) for pair, count in sorted(outages.items())]
 
 
 def _workloads_hit(result: Result) -> set[str]:

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
-from kube_actors.chaos.report.dependencies import find_dependencies
+from kube_actors.chaos.report.dependencies import find_dependencies, untested_stores
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
@@ -309,6 +309,12 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
                 )
         else:
             bare.append(service)
+    for pair in untested_stores(results):
+        site, store = (short_name(name, list(visits)) for name in (pair.subject, pair.needs))
+        yield (
+            f"warning: {site} talks to {store}, but its pages worked while {store} was down; "
+            f"if visitors need {store}, name such a page with --probe"
+        )
     if bare:
         yield (
             f"load: {', '.join(bare)} got only bare connections. Such a row proves little, since a "

@@ -151,6 +151,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         sent=record.writes.writes[record.writes.earlier :] if record.writes else (),
         has_skipped=record.has_skipped,
         visits=dict(record.visits),
+        links=dict(record.links),
         diagnoses=verdict.diagnoses,
         record=record,
     )
