@@ -49,7 +49,7 @@ class RecordCodec(Generic[T]):
         from cattrs import Converter, cols
         from cattrs.strategies import configure_tagged_union
 
-        plain = {set: sorted, frozenset: list, tuple: list, Counter: dict}
+        plain: dict[type, Any] = {set: sorted, frozenset: list, tuple: list, Counter: dict}
         converter = Converter(forbid_extra_keys=True, unstruct_collection_overrides=plain)
         converter.register_unstructure_hook_factory(
             cols.is_namedtuple, cols.namedtuple_dict_unstructure_factory

@@ -92,9 +92,7 @@ def write_report(
         f"seed {key}" if isinstance(key, int) else key: text for key, text in replays.items()
     }
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
-    for number, result in enumerate(results):
-        if result.record:
-            write_record(directory / f"run-{number}.json.gz", result.record)
+    _write_records(results, directory)
     cells: list[Sequence[str | Text]] = [
         (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
         for group, line in zip(folded(rows), table(rows), strict=True)
@@ -139,6 +137,12 @@ def write_report(
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
+
+
+def _write_records(results: Sequence[Result], directory: Path) -> None:
+    for number, result in enumerate(results):
+        if result.record:
+            write_record(directory / f"run-{number}.json.gz", result.record)
 
 
 def _finding_sections(
