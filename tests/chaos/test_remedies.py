@@ -3,7 +3,8 @@
 import pytest
 
 from kube_actors.chaos.plan.application import Workload
-from kube_actors.chaos.report.remedies import sleep_before_stop
+from kube_actors.chaos.report.remedies import add_replica, sleep_before_stop
+from tests.chaos.test_verdict import app
 
 
 def hook(script):
@@ -24,3 +25,19 @@ def hook(script):
 def test_a_hook_that_sleeps_is_not_told_to_sleep(containers, grace_s, advice):
     pod = {"spec": {"containers": containers, "terminationGracePeriodSeconds": grace_s}}
     assert sleep_before_stop(Workload(pod)).text == advice
+
+
+@pytest.mark.parametrize(
+    ("image", "ports", "has_patch"),
+    [
+        ("shop:1", [80], True),
+        ("shop:1", [5432], False),
+        ("example.com:5000/library/postgres:16", [80], False),
+        ("postgres-exporter", [80], True),
+    ],
+)
+def test_a_database_gets_no_second_replica_although_it_declares_no_port(image, ports, has_patch):
+    obj = app("db", container={"image": image, "ports": []})[0]
+    obj["metadata"]["namespace"] = "default"
+    remedy = add_replica(Workload(obj, [obj["spec"]["template"]]), ports)
+    assert (remedy.patch is not None) == has_patch

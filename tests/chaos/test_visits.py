@@ -10,7 +10,15 @@ from os import urandom
 import pytest
 
 from kube_actors.apiserver.auth import create_authority
-from kube_actors.chaos.plan import Page, declared_scheme, pages_of, public_host
+from kube_actors.chaos.plan import (
+    Page,
+    Visit,
+    declared_scheme,
+    main_port,
+    pages_of,
+    public_host,
+    public_paths,
+)
 from tests.chaos.test_verdict import app
 from tests.fork_server import offline_module
 
@@ -56,6 +64,39 @@ def test_the_root_is_asked_for_under_the_host_name_of_its_ingress():
     assert public_host("service/default/web", objects) == ""
     host = public_host("service/shop/web", objects)
     assert pages_of(POD, 9090, host)[0] == Page("/", (("Host", "www.shop.example"),))
+
+
+@pytest.mark.parametrize(
+    ("routed", "name"), [({}, "admin"), ({"name": "http"}, "http"), ({"number": 9090}, "metrics")]
+)
+def test_the_load_takes_the_port_and_the_paths_of_an_ingress(routed, name):
+    names = {"metrics": 9090, "admin": 81, "http": 80}
+    spec = {"ports": [{"name": n, "port": port, "protocol": "TCP"} for n, port in names.items()]}
+    backend = {"service": {"name": "web", "port": routed}}
+    paths = [{"path": path, "backend": backend} for path in ("/", "/api", "/v(1|2)/.*")]
+    ingress = {"apiVersion": "networking.k8s.io/v1", "metadata": {"namespace": "shop"}}
+    objects = {"ingresses": [ingress | {"spec": {"rules": [{"http": {"paths": paths}}]}}]}
+    assert main_port("service/shop/web", spec, objects)["name"] == name
+    pages = pages_of(POD, 9090, "", public_paths("service/shop/web", objects))
+    assert [page.path for page in pages] == ["/", "/api", "/live"]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "is_broken"),
+    [
+        ({"/": 200, "/healthz": 200}, False),
+        ({"/": 404, "/healthz": 200}, False),
+        ({"/": 502, "/healthz": 200}, True),
+        ({"/": None, "/healthz": 200}, True),
+        ({"/": 200, "/healthz": None}, False),
+        ({"/": 404}, True),
+        ({}, False),
+    ],
+)
+def test_a_working_probe_does_not_hide_a_site_that_was_broken_from_the_start(statuses, is_broken):
+    pages = [Page(path, (), frozenset({status})) for path, status in statuses.items() if status]
+    unanswered = tuple(path for path, status in statuses.items() if status is None)
+    assert Visit(tuple(pages), unanswered=unanswered).is_broken == is_broken
 
 
 DATABASE = """
@@ -148,7 +189,7 @@ def test_a_site_is_down_with_its_database_over_http_and_https(tmp_path):
         "load: web got HTTP GET /\n",
         "load: secure got HTTPS GET /\n",
         "load: api got HTTP GET / (status 502 before any fault too)",
-        "warning: api gave only errors before any fault",
+        "warning: api gave only errors to visitors before any fault",
         "load: db got only bare connections",
     ):
         assert expected in output, output
@@ -322,3 +363,22 @@ def test_a_flask_site_is_down_with_its_redis_by_default(tmp_path):
     assert "web is down whenever redis is" in output, output
     assert "requests got status 500" in output, output
     assert "it needs redis, which was down" in output, output
+
+
+LOST_FOR_GOOD = "(stopping if not database_answers() and stopping.append(1) else stopping)"
+
+
+@pytest.mark.system("nft")
+def test_a_site_that_answers_differently_is_reported_and_errors_that_recur_fail(tmp_path):
+    installer = response(302, "Location: /install")
+    manifests = [
+        *real("db", DATABASE),
+        *site("missing", f"404 if {LOST_FOR_GOOD} else 200"),
+        *site("installer", f"{installer} if {LOST_FOR_GOOD} and self.path == '/' else 200"),
+        *site("pool", f"500 if {LOST_FOR_GOOD} and int(time.monotonic()) % 16 < 2 else 200"),
+    ]
+    fault = {"fault": "pod-failure", "targets": ["pod[app=db]"], "for_s": 8}
+    code, output = chaos_run(tmp_path, manifests, fault, "--probe=installer:80/", "--recover=60s")
+    assert (code, "FAILED recovery of pool" in output) == (1, True), output
+    assert "got status 404 for /, unlike before the faults; it still did so" in output, output
+    assert "were led from / to /install" in output, output

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import (
+    CHANGED_RESPONSE,
     DECLINED_PROBE,
     LEFT_OUT,
     NO_LIMIT,
@@ -49,6 +50,8 @@ def _left_out(record: Record) -> Iterator[Exempted]:
     for name, traffic in record.traffic.items():
         if traffic.declined:
             yield Exempted(DECLINED_PROBE, name)
+        if traffic.changes:
+            yield Exempted(CHANGED_RESPONSE, name)
 
 
 def _exceeded(limits: Limits, record: Record) -> Iterator[RunFinding]:

@@ -32,6 +32,10 @@ DECLINED_PROBE: Final = Exemption(
     "declined-probe",
     "A stopping or unready pod failed only the page of its probe, and visitors were served.",
 )
+CHANGED_RESPONSE: Final = Exemption(
+    "changed-response",
+    "A page gave another status or redirect than before the faults, but no server error.",
+)
 BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing replaces.")
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."
@@ -88,6 +92,7 @@ EXEMPTIONS: Final = (
     LEFT_OUT,
     SILENT_ENDPOINT,
     DECLINED_PROBE,
+    CHANGED_RESPONSE,
     BARE_POD,
     RECOVERED_CRASH,
     FAILED_JOB,

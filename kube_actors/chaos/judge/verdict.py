@@ -100,6 +100,7 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
         each.right if isinstance(each, WrongWrites) else not isinstance(each, passing)
         for each in details
     )
+    has_lasting |= any(traffic.stays_changed for traffic in record.traffic.values())
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 

@@ -77,9 +77,11 @@ from kube_actors.chaos.plan.visits import (
     Page,
     Visit,
     declared_scheme,
+    main_port,
     pages_of,
     probe_pages,
     public_host,
+    public_paths,
     redirected_path,
 )
 
@@ -145,7 +147,9 @@ __all__ = [
     "declared_scheme",
     "pages_of",
     "probe_pages",
+    "main_port",
     "public_host",
+    "public_paths",
     "redirected_path",
     "short_name",
     "slices_by_service",

@@ -1,6 +1,7 @@
 """What the default load may ask of a pod's port: the pages that a visitor would get. Pure."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 from urllib.parse import quote, urljoin, urlsplit
 
@@ -14,6 +15,8 @@ _OTHER_PROTOCOLS: Final = frozenset(
 )
 """The usual ports of servers that do not speak HTTP. Some of them log a request as an attack."""
 _PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
+_MONITORING: Final = re.compile("metrics|prometheus|telemetry")
+_PUBLIC_PATHS_MAX: Final = 3
 _SAFE: Final = "/?&=%:@+,;"
 
 
@@ -22,6 +25,7 @@ class Page(NamedTuple):
 
     Attributes:
         usual_statuses: The statuses that it got before the faults.
+        usual_path: The path, without a query, at which its redirects ended then.
         is_readiness: True if a pod's readiness probe gets it.
         must_succeed: True if only a status of 2xx or 3xx is a success, as for ``--probe``.
         is_shallow: True if its redirects are not followed and a chunked body is not awaited,
@@ -34,6 +38,14 @@ class Page(NamedTuple):
     is_readiness: bool = False
     must_succeed: bool = False
     is_shallow: bool = False
+    usual_path: str = ""
+
+    def change(self, status: int, path: str) -> str:
+        """Say how a response that is no failure differs from those before the faults, or ""."""
+        if status // 100 not in {usual // 100 for usual in self.usual_statuses}:
+            return f"got status {status} for {self.path}"
+        final = path.partition("?")[0]
+        return "" if final == self.usual_path else f"were led from {self.path} to {final}"
 
     def accepts(self, status: int) -> bool:
         """Check whether a response with this status counts as a success."""
@@ -44,30 +56,67 @@ class Page(NamedTuple):
 
 @frozen
 class Visit:
-    """What one request of the load gets from a Service. Without ``pages`` it only connects."""
+    """What one request of the load gets from a Service. Without ``pages`` it only connects.
+
+    ``unanswered`` has the paths that are left out, because they got no response before the faults.
+    """
 
     pages: tuple[Page, ...] = ()
     uses_tls: bool = False
+    unanswered: tuple[str, ...] = ()
+
+    @property
+    def is_broken(self) -> bool:
+        """True if, before the faults, ``/`` was out of order or every page had an error status."""
+        root = [status for page in self.pages if page.path == "/" for status in page.usual_statuses]
+        statuses = [status for page in self.pages for status in page.usual_statuses]
+        # A server for which no page exists may say "not implemented".
+        has_server_error = any(status >= 500 and status != 501 for status in root)
+        return "/" in self.unanswered or has_server_error or min(statuses, default=0) >= 400
 
 
-def public_host(service: str, objects: Objects) -> str:
-    """Return a host name under which an Ingress leads to a Service, or ""."""
+def _routes(service: str, objects: Objects) -> Iterator[tuple[Object, Object]]:
+    """Yield each rule and path of an Ingress that leads to a Service."""
     for ingress in objects.get("ingresses", ()):
         if ingress["apiVersion"] != "networking.k8s.io/v1":
             continue  # A custom resource, such as Knative's, has the same plural.
         for rule in ingress.get("spec", {}).get("rules") or ():
-            backends = (path["backend"] for path in rule.get("http", {}).get("paths", ()))
-            names = (backend.get("service", {}).get("name") for backend in backends)
-            targets = {f"service/{ingress['metadata']['namespace']}/{name}" for name in names}
-            if service in targets and rule.get("host"):
-                return str(rule["host"]).replace("*", "www")
-    return ""
+            for path in rule.get("http", {}).get("paths", ()):
+                name = path["backend"].get("service", {}).get("name")
+                if service == f"service/{ingress['metadata']['namespace']}/{name}":
+                    yield rule, path
 
 
-def pages_of(pod: Object, port: int, host: str = "") -> list[Page]:
+def public_host(service: str, objects: Objects) -> str:
+    """Return a host name under which an Ingress leads to a Service, or ""."""
+    hosts = (rule.get("host") for rule, _ in _routes(service, objects))
+    return str(next(filter(None, hosts), "")).replace("*", "www")
+
+
+def public_paths(service: str, objects: Objects) -> list[str]:
+    """Return the first few paths that an Ingress routes to a Service, except for patterns."""
+    paths = (path.get("path") or "/" for _, path in _routes(service, objects))
+    literal = (path for path in paths if re.fullmatch(r"(/[\w.~-]+)+/?", path, re.ASCII))
+    return list(dict.fromkeys(literal))[:_PUBLIC_PATHS_MAX]
+
+
+def main_port(service: str, spec: Object, objects: Objects) -> Object | None:
+    """Return the TCP port that visitors use: an Ingress's, or the first that is not for metrics."""
+    backends = (path["backend"]["service"].get("port", {}) for _, path in _routes(service, objects))
+    routed = {value for port in backends for value in port.values()}
+
+    def rank(port: Object) -> tuple[bool, bool]:
+        is_routed = not routed.isdisjoint((port.get("name"), port["port"]))
+        return not is_routed, bool(_MONITORING.search(port.get("name", "")))
+
+    ports = (port for port in spec.get("ports", ()) if port["protocol"] == "TCP")
+    return min(ports, key=rank, default=None)
+
+
+def pages_of(pod: Object, port: int, host: str = "", paths: Sequence[str] = ()) -> list[Page]:
     """Return the page ``/``, and the pages that a pod's HTTP probes get from this port.
 
-    ``host`` is the site's public name, if it is known.
+    ``host`` is the site's public name, if it is known, and ``paths`` are further public pages.
     """
     probed: dict[str, Page] = {}
     for kind, action in _http_probes(pod, port):
@@ -80,7 +129,8 @@ def pages_of(pod: Object, port: int, host: str = "") -> list[Page]:
     hosts += [("Host", host)] if host else []
     root = probed.pop("/", Page("/"))
     headers = dict([*hosts[:1], *root.headers])
-    return [Page("/", tuple(headers.items())), *probed.values()]
+    public = (Page(path, tuple(hosts[:1])) for path in paths if path not in probed)
+    return [Page("/", tuple(headers.items())), *public, *probed.values()]
 
 
 def probe_pages(path: str, pod: Object | None, port: int, host: str = "") -> list[Page]:

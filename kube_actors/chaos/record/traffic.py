@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from itertools import groupby
 from typing import Final, NamedTuple
 
-from attrs import frozen
+from attrs import Factory, frozen
 
 NO_ENDPOINT: Final = "found no ready pod"
 NO_LOCAL_POD: Final = "went to a node without a pod, under externalTrafficPolicy: Local"
@@ -49,6 +49,9 @@ class Traffic:
         is_cut_short: True if requests were still failing when the run ended.
         declined: The number of requests in which only the page of a pod's probe failed, and no
             visitor suffered from that. They are not among the failures.
+        changes: The number of requests that did not fail but got another response than before the
+            faults, by the difference.
+        stays_changed: True if the last response for some page was such a response.
     """
 
     workloads: tuple[str, ...]
@@ -61,6 +64,8 @@ class Traffic:
     doubt_s: float = 0.0
     is_cut_short: bool = False
     declined: int = 0
+    changes: Counter[str] = Factory(Counter)
+    stays_changed: bool = False
 
     @classmethod
     def of(

@@ -243,6 +243,8 @@ def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[s
             return Text(f"down {text}", f"cell {tone}", href)
         if failed:
             return Text(f"{failed:,} failed", "cell hurt", href)
+        if changed := next((run for run in measured if run.traffic[subject].changes), None):
+            return Text("changed", "cell hurt", f"#{anchors[changed.name]}")
         return Text("only errors", "cell faint") if subject in broken else Text("ok", "cell well")
 
     subjects = list(dict.fromkeys(row.weakness.subject for row in rows)) if columns else []

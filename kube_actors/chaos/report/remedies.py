@@ -1,5 +1,6 @@
 """Remedies for an application's weaknesses, as strategic merge patches of its manifests. Pure."""
 
+import re
 from collections.abc import Iterable, Set
 from typing import Any, Final, NamedTuple
 
@@ -31,6 +32,10 @@ _DATA_STORES: Final = {
     27017: "MongoDB",
 }
 """The usual ports of servers that keep data, even if their pod has no volume for it."""
+_DATA_IMAGES: Final = re.compile(
+    "postgres(ql)?|mysql|mariadb|redis|valkey|mongo(db)?|etcd|zookeeper|kafka|rabbitmq|cassandra"
+    "|elasticsearch|opensearch|couchdb|minio"
+)
 _PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
 
 
@@ -64,16 +69,19 @@ def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
     return _patch(workload.object, spec if workload.kind == "Pod" else {"template": {"spec": spec}})
 
 
-def add_replica(workload: Workload) -> Remedy:
-    """Run a second pod, unless the two would have different data."""
+def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy:
+    """Run a second pod, unless its volumes, ports or image suggest that it keeps data."""
     if workload.kind == "Pod":
         return Remedy("run it in a Deployment")
     if workload.kind == "DaemonSet":
         return Remedy("let it run on more nodes")
     if path := _data_path(workload):
         return Remedy(f"replicate its data in {path}; a second pod would not share it")
-    for port in sorted(workload.ports & _DATA_STORES.keys()):
+    for port in sorted({*workload.ports, *service_ports} & _DATA_STORES.keys()):
         return Remedy(f"set up replication; port {port} suggests {_DATA_STORES[port]}")
+    image = workload.template["spec"]["containers"][0]["image"]
+    if found := _DATA_IMAGES.fullmatch(re.split("[:@]", image.rpartition("/")[2])[0]):
+        return Remedy(f"set up replication; the image {found[0]} keeps data")
     proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
     if scaler := workload.autoscaler:
         bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}

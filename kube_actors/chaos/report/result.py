@@ -69,6 +69,7 @@ class Result:
         outdated_images: For each image of which Docker or Podman may have a newer build, why.
         has_skipped: True if the clock could jump over idle time.
         visits: What the load sent to each Service that runs a program, and has no probe or writes.
+        starvation: The longest wait of its pods for a processor, and the warning about it.
         links: The other workloads that each workload talked to before the faults.
         diagnoses: The harms that the run did, and their causes.
         record: All that the run observed, for saving with the report.
@@ -118,6 +119,7 @@ class Result:
     has_skipped: bool = False
     outdated_images: dict[str, str] = Factory(dict)
     visits: dict[str, Visit] = Factory(dict)
+    starvation: tuple[float, str] | None = None
     links: dict[str, tuple[str, ...]] = Factory(dict)
     diagnoses: tuple[Diagnosis, ...] = ()
     record: Record | None = field(default=None, eq=False, repr=False)

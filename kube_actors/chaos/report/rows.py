@@ -123,7 +123,8 @@ def _distinct(rows: list[Row]) -> Iterator[Row]:
         """Among equal outages, prefer a single fault, and then a routine one."""
         weakness, is_single = row.weakness, len(row.result.hits) <= 1
         is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
-        return int(weakness.outage_s), is_single, is_routine, weakness.failed
+        is_lasting = weakness.kind == "changed" and bool(weakness.signals)
+        return int(weakness.outage_s), is_lasting, is_single, is_routine, weakness.failed
 
     seen: set[tuple[str, str]] = set()
     for row in sorted(rows, key=severity, reverse=True):

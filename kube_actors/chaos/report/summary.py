@@ -163,7 +163,11 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
         yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
     if broken := services_with_only_errors(results):
         names = ", ".join(short_object(name, results[0]) for name in broken)
-        yield f"no page of {names} worked even before the faults"
+        yield f"{names} did not serve visitors even before the faults"
+    changed = {n: run for run in results for n, each in run.traffic.items() if each.changes}
+    if changed:
+        names = ", ".join(short_object(name, run) for name, run in changed.items())
+        yield f"{names} answered differently under the faults"
     if outdated := sorted({name for result in results for name in result.outdated_images}):
         yield f"the tested image of {', '.join(outdated)} may be outdated"
 
@@ -173,13 +177,8 @@ def _visits(results: Sequence[Result]) -> dict[str, Visit]:
 
 
 def services_with_only_errors(results: Sequence[Result]) -> list[str]:
-    """Return the Services whose every page had an error status before any fault."""
-    return [
-        name
-        for name, visit in _visits(results).items()
-        if visit.pages
-        and all(status >= 400 for page in visit.pages for status in page.usual_statuses)
-    ]
+    """Return the Services that did not work for a visitor even before any fault."""
+    return [name for name, visit in _visits(results).items() if visit.is_broken]
 
 
 def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
@@ -251,6 +250,9 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
 def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     """Return the remarks that are no findings: those about the load and about the test itself."""
     warnings = [with_names(text, result) for result in results for text in result.warnings]
+    starvations = sorted(result.starvation for result in results if result.starvation)
+    lesser = {text for _, text in starvations} - {text for _, text in starvations[-1:]}
+    warnings = [text for text in warnings if text not in lesser]
     warnings += (text for result in results for text in image_warnings(result))
     properties = [found for result in results for found in result.properties]
     met = {(found.kind, found.message) for found in properties if not found.missed}
@@ -295,20 +297,23 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         errors = " or ".join(str(each) for each in sorted(page.usual_statuses) if each >= 400)
         return f"{page.path} (status {errors} before any fault too)" if errors else page.path
 
-    visits, broken = _visits(results), services_with_only_errors(results)
+    visits = _visits(results)
     bare = []
     for name, visit in visits.items():
         service = short_name(name, list(visits))
         if visit.pages:
             scheme = "HTTPS" if visit.uses_tls else "HTTP"
             yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
-            if name in broken:
-                yield (
-                    f"warning: {service} gave only errors before any fault, so its row proves "
-                    "little; correct it, or name a page that works with --probe"
-                )
         else:
             bare.append(service)
+        if visit.unanswered:
+            paths = ", ".join(visit.unanswered)
+            yield f"load: {service} gave no response for {paths} before any fault, and got no more"
+        if visit.is_broken:
+            yield (
+                f"warning: {service} gave only errors to visitors before any fault, so its row "
+                "proves little; correct it, or name a page that works with --probe"
+            )
     for pair in untested_stores(results):
         site, store = (short_name(name, list(visits)) for name in (pair.subject, pair.needs))
         yield (

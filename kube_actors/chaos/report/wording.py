@@ -151,6 +151,9 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         sent=record.writes.writes[record.writes.earlier :] if record.writes else (),
         has_skipped=record.has_skipped,
         visits=dict(record.visits),
+        starvation=max(
+            ((each.waited_s, _starvation(each)) for each in verdict.starved), default=None
+        ),
         links=dict(record.links),
         diagnoses=verdict.diagnoses,
         record=record,

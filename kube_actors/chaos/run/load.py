@@ -1,7 +1,7 @@
 """A steady load on every Service, balanced over endpoints that lag as a kube-proxy's do."""
 
 import math
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from random import Random
 from typing import Final
@@ -20,9 +20,11 @@ from kube_actors.chaos.plan import (
     Probe,
     Visit,
     is_node_local,
+    main_port,
     name_of,
     pods_by_workload,
     public_host,
+    public_paths,
     slices_by_service,
     state_of,
 )
@@ -45,6 +47,9 @@ from kube_actors.proxy import draw_lag_s
 
 _RECHECK_S: Final = 1.0
 """How often a steady load looks for changes that the API has not reported."""
+_SERVER_ERROR: Final = "got status 5"
+_BAD_REQUEST: Final = 400
+_OVERDUE: Final = 1.5
 _PROMPT_S: Final = 0.2
 _UNAVAILABLE: Final = 503
 
@@ -64,6 +69,11 @@ class _Target:
     failed_s: float = -math.inf
     turn: int = 0
     declined: int = 0
+    changes: Counter[str] = Factory(Counter)
+    has_changed: dict[str, bool] = Factory(dict)
+    """For each page that has given its usual response, whether its latest response differed."""
+    errors_s: deque[float] = Factory(lambda: deque(maxlen=2))
+    """The times of the last server errors that followed a success."""
     backends: tuple[Backend, ...] = ()
     endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
@@ -156,13 +166,10 @@ class Load:
         self, name: str, probe: Probe | None, app: Application, objects: Objects
     ) -> _Target:
         spec = next(found["spec"] for found in objects["services"] if name_of(found) == name)
-        ports = (
-            port.get("name", "")
-            for port in spec.get("ports", ())
-            if port["protocol"] == "TCP" and (probe is None or port["port"] == probe.port)
-        )
-        ip = spec.get("clusterIP", "")
-        target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
+        ports = [each for each in spec.get("ports", ()) if not probe or each["port"] == probe.port]
+        port = main_port(name, {"ports": ports}, objects)
+        port_name, ip = port.get("name", "") if port else None, spec.get("clusterIP", "")
+        target = _Target(app.services.get(name, ()), name, port_name, ip, probe)
         target.backends = self._endpoints(target, slices_by_service(objects))
         target.endpoints = len({backend.pod for backend in target.backends})
         if is_node_local(spec):
@@ -210,7 +217,8 @@ class Load:
         if not pods:
             return None
         visitor = Visitor(self._dialer, name)
-        return await visitor.explore(pods, public_host(name, objects), patience_s)
+        host, paths = public_host(name, objects), public_paths(name, objects)
+        return await visitor.explore(pods, host, paths, patience_s)
 
     def _visitor(self, target: _Target) -> Visitor:
         address = (target.cluster_ip, target.probe.port) if target.probe else None
@@ -343,7 +351,8 @@ class Load:
         self._disturbances, self._counted = Disturbances(), math.inf
         for target in self._targets.values():
             target.failed, target.requests, target.failed_s = {}, [], -math.inf
-            target.declined = 0
+            target.declined, target.changes = 0, Counter()
+            target.errors_s.clear()
 
     def has_outage(self) -> bool:
         """Check whether the latest requests to all endpoints of some target have failed."""
@@ -429,8 +438,18 @@ class Load:
                 declined.append(page)
             return is_declined
 
+        def compare(page: Page, answer: Answer) -> None:
+            change = page.change(answer.status, answer.path)
+            # A page that never gives its first response again may put a token into its path.
+            if not change or page.path in target.has_changed or answer.status >= _BAD_REQUEST:
+                target.has_changed[page.path] = bool(change)
+                changes.append(change)
+
         declined: list[Page] = []
-        reason = await self._visitor(target).visit(backend, target.visit, is_harmless)
+        changes: list[str] = []
+        reason = await self._visitor(target).visit(backend, target.visit, is_harmless, compare)
+        if change := next(filter(None, changes), ""):
+            target.changes[change] += 1
         if declined and not reason:
             target.declined += 1
         return reason
@@ -463,6 +482,8 @@ class Load:
         """Note how a request ended. One that succeeded has no reason."""
         if outcome.reason:
             target.failed[number] = outcome
+            if outcome.reason.startswith(_SERVER_ERROR) and number - 1 not in target.failed:
+                target.errors_s.append(anyio.current_time())
             tried = range(number - outcome.endpoints + 1, number)
             if not target.is_partial or all(earlier in target.failed for earlier in tried):
                 target.failed_s = anyio.current_time()
@@ -470,8 +491,14 @@ class Load:
             target.requests.append((number / self._rate, latency_s, outcome.reason in ("", WAITED)))
 
     def _is_failing(self, target: _Target) -> bool:
-        """Check for a failure in the last second, or in the last round of the endpoints."""
+        """Check for a failure in the last second, or in the last round of the endpoints.
+
+        Server errors that recur while nothing changes, as from one dead connection in a pool, are
+        over only once the next error is overdue.
+        """
         round_s = max(_RECHECK_S, len(target.backends) / self._rate) + 1 / self._rate
+        if len(target.errors_s) == 2 and target.errors_s[0] > self._changed_s:
+            round_s += _OVERDUE * (target.errors_s[1] - target.errors_s[0])
         return anyio.current_time() - target.failed_s < round_s
 
     def failing(self, lost: Collection[str]) -> tuple[str, str] | None:
@@ -494,6 +521,8 @@ class Load:
                 endpoints=target.endpoints,
                 is_cut_short=self._is_failing(target),
                 declined=target.declined,
+                changes=Counter(target.changes),
+                stays_changed=any(target.has_changed.values()),
             )
             for name, target in self._targets.items()
             if self._sent

@@ -55,23 +55,29 @@ class Visitor:
         backend: Backend | None,
         visit: Visit,
         is_harmless: Callable[[Page, Answer], Awaitable[bool]],
+        succeeded: Callable[[Page, Answer], None],
     ) -> str:
         """Get each page in turn, and return why the first of them failed, or "".
 
-        ``is_harmless`` judges the failures of all pages but the first.
+        ``is_harmless`` judges the failures of all pages but the first. ``succeeded`` gets the
+        other answers.
         """
         for page in visit.pages:
             answer = await self.get(backend, page, visit.uses_tls)
-            if answer.reason and (page is visit.pages[0] or not await is_harmless(page, answer)):
+            if not answer.reason:
+                succeeded(page, answer)
+            elif page is visit.pages[0] or not await is_harmless(page, answer):
                 named = page.path if page.must_succeed else "/"
                 is_elsewhere = answer.status and answer.path != named
                 return f"{answer.reason} for {answer.path}" if is_elsewhere else answer.reason
         return ""
 
-    async def explore(self, pods: Mapping[Backend, Object], host: str, patience_s: float) -> Visit:
+    async def explore(
+        self, pods: Mapping[Backend, Object], host: str, paths: Sequence[str], patience_s: float
+    ) -> Visit:
         """Return the visit that the healthy pods answer. Only real pods get HTTP requests.
 
-        ``host`` is the Service's public name, or "".
+        ``host`` is the Service's public name, or "", and ``paths`` are its public paths.
         """
         backends = [
             backend
@@ -89,11 +95,12 @@ class Visitor:
             return Visit()
         uses_tls = scheme == "HTTPS"
         deadline = anyio.current_time() + min(WARM_UP_S, patience_s)
-        pages = [
-            await self._calibrate(page, backends, uses_tls, deadline)
-            for page in pages_of(pod, port, host)
-        ]
-        return Visit(tuple(filter(None, pages)), uses_tls)
+        pages = {
+            page.path: await self._calibrate(page, backends, uses_tls, deadline)
+            for page in pages_of(pod, port, host, paths)
+        }
+        unanswered = tuple(path for path, page in pages.items() if page is None)
+        return Visit(tuple(filter(None, pages.values())), uses_tls, unanswered)
 
     async def try_probe(
         self,
@@ -116,8 +123,10 @@ class Visitor:
             scheme = await self._find_scheme(backend, pages[0])
         uses_tls, attempts = scheme == "HTTPS", []
         for page in pages if is_warm else pages[:1]:
-            reasons = [(await self.get(each, page, uses_tls)).reason for each in pods]
-            attempts.append((Visit((page,), uses_tls), reasons))
+            answers = [await self.get(each, page, uses_tls) for each in pods]
+            reasons = [answer.reason for answer in answers]
+            usual = _with_usual(page, [answer for answer in answers if not answer.reason])
+            attempts.append((Visit((usual,), uses_tls), reasons))
             if not any(reasons):
                 return attempts[-1]
         return attempts[0]
@@ -139,12 +148,11 @@ class Visitor:
         while True:
             tolerant = page._replace(usual_statuses=frozenset(range(1000)))
             answers = [await self.get(backend, tolerant, uses_tls) for backend in backends]
-            statuses = frozenset(answer.status for answer in answers)
-            errors = {status for status in statuses if not page.accepts(status)}
+            errors = {answer.status for answer in answers if not page.accepts(answer.status)}
             has_answered = not any(answer.reason for answer in answers)
             is_late = anyio.current_time() >= deadline
             if has_answered and (is_late or errors <= {_NOT_IMPLEMENTED}):
-                return page._replace(usual_statuses=statuses)
+                return _with_usual(page, answers)
             if not is_late:
                 await anyio.sleep(_PERIOD_S)
             elif page.is_shallow:
@@ -170,3 +178,9 @@ class Visitor:
                 return Answer(reason, request.status, page.path)
             paths.append(path)
             page = page._replace(path=path, must_succeed=False)
+
+
+def _with_usual(page: Page, answers: Sequence[Answer]) -> Page:
+    statuses = frozenset(answer.status for answer in answers)
+    path = answers[0].path.partition("?")[0] if answers else ""
+    return page._replace(usual_statuses=statuses, usual_path=path)

@@ -1,6 +1,7 @@
 """Each exemption prevents a false alarm, and the nearest true bug still fails."""
 
 import json
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -62,6 +63,12 @@ STANDBY, RIGHT = ["ab !"] * 3, ["ab"] * 3
 
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
+    (
+        "changed-response",
+        (LIMITED, record(traffic=down((), changes=Counter(["got status 404 for /"])))),
+        (LIMITED, OUTAGE),
+        "max-outage",
+    ),
     (
         "declined-probe",
         (LIMITED, record(traffic=down((), declined=9))),

@@ -32,7 +32,9 @@ def word_cause(diagnosis: kinds.Diagnosis, result: Result, evidence: str) -> tup
         case kinds.SingleReplica():
             floor = workload.autoscaler and fields(workload.autoscaler["spec"], "minReplicas")
             text = f"1 replica (its autoscaler has {floor})" if floor else "1 replica"
-            return text, remedies.add_replica(workload)
+            ports = result.application.spec_of(diagnosis.subject).get("ports", ())
+            numbers = (port.get(key) for port in ports for key in ("port", "targetPort"))
+            return text, remedies.add_replica(workload, numbers)
         case kinds.SingleEndpoint(pods):
             return f"it selects 1 of {pods} pods", Remedy()
         case kinds.EveryNode():

@@ -18,6 +18,7 @@ Kind = Literal[
     "dependency",
     "outage",
     "strategy",
+    "changed",
     "unmeasured",
     "margin",
     "blocked",
@@ -82,6 +83,11 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
             text = f"{traffic.failed:,} of {traffic.sent:,} requests failed"
             under = label(result, (), result.hits)
             yield Weakness(name, "errors", under, text, Remedy(), traffic.outage_s, traffic.failed)
+        for change, count in traffic.changes.most_common(1):
+            text = f"{count:,} of {traffic.sent:,} requests {change}, unlike before the faults"
+            text += "; it still did so at the end" if traffic.stays_changed else ""
+            keys = ("stays changed",) if traffic.stays_changed else ()
+            yield Weakness(name, "changed", label(result, (), result.hits), text, signals=keys)
     for diagnosis in result.diagnoses:
         if isinstance(diagnosis.harm, kinds.FailedRequests):
             found = _of_requests(result, diagnosis, diagnosis.harm)
