@@ -84,7 +84,7 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
             under = label(result, (), result.hits)
             yield Weakness(name, "errors", under, text, Remedy(), traffic.outage_s, traffic.failed)
         for change, count in traffic.changes.most_common(1):
-            text = f"{count:,} of {traffic.sent:,} requests {change}, unlike before the faults"
+            text = f"{count:,} requests {change}, unlike before the faults"
             text += "; it still did so at the end" if traffic.stays_changed else ""
             keys = ("stays changed",) if traffic.stays_changed else ()
             yield Weakness(name, "changed", label(result, (), result.hits), text, signals=keys)
