@@ -126,12 +126,14 @@ class Commands:
         if self._campaign.interrupted or not results:
             return None
         ranked = sorted(rows, key=lambda row: row.weakness.is_single_replica)
+        values: list[str] = []
         for row in ranked:
             # An untried second replica may be wrong, as it is for a database.
             is_promising = row.helps or (row.helps is None and not row.weakness.is_single_replica)
-            if is_promising and (values := row.weakness.remedy.values):
-                settings = [word for value in values for word in ("--set", value)]
-                return Step("test with the remedy", self._again(settings))
+            values += row.weakness.remedy.values if is_promising else ()
+        if values:
+            settings = [word for value in dict.fromkeys(values) for word in ("--set", value)]
+            return Step("test with the remedy", self._again(settings))
         outage_s = next((row.weakness.outage_s for row in ranked if row.weakness.outage_s), 0)
         if outage_s and self._options["max_outage"] is None:
             limit_s = next(limit_s for limit_s in _OUTAGE_LIMITS_S if limit_s < outage_s)

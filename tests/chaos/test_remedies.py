@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.chaos.plan.application import Workload
-from kube_actors.chaos.report.remedies import add_replica, sleep_before_stop
+from kube_actors.chaos.report.remedies import add_replica, roll, sleep_before_stop
 from tests.chaos.test_verdict import app
 
 
@@ -40,4 +40,12 @@ def test_a_database_gets_no_second_replica_although_it_declares_no_port(image, p
     obj = app("db", container={"image": image, "ports": []})[0]
     obj["metadata"]["namespace"] = "default"
     remedy = add_replica(Workload(obj, [obj["spec"]["template"]]), ports)
+    assert (remedy.patch is not None) == has_patch
+
+
+@pytest.mark.parametrize(("image", "has_patch"), [("shop", True), ("redis:7", False)])
+def test_a_database_is_not_told_to_run_beside_its_old_pod(image, has_patch):
+    obj = app("db", container={"image": image})[0]
+    obj["metadata"]["namespace"] = "default"
+    remedy = roll(Workload(obj, [obj["spec"]["template"]]), unavailable=0)
     assert (remedy.patch is not None) == has_patch

@@ -365,20 +365,27 @@ def test_a_flask_site_is_down_with_its_redis_by_default(tmp_path):
     assert "it needs redis, which was down" in output, output
 
 
+INSTALLER = response(302, "Location: /install")
 LOST_FOR_GOOD = "(stopping if not database_answers() and stopping.append(1) else stopping)"
 
 
 @pytest.mark.system("nft")
-def test_a_site_that_answers_differently_is_reported_and_errors_that_recur_fail(tmp_path):
-    installer = response(302, "Location: /install")
-    manifests = [
-        *real("db", DATABASE),
-        *site("missing", f"404 if {LOST_FOR_GOOD} else 200"),
-        *site("installer", f"{installer} if {LOST_FOR_GOOD} and self.path == '/' else 200"),
-        *site("pool", f"500 if {LOST_FOR_GOOD} and int(time.monotonic()) % 16 < 2 else 200"),
-    ]
+@pytest.mark.parametrize(
+    ("status", "exit_code", "text"),
+    [
+        (f"404 if {LOST_FOR_GOOD} else 200", 1, "got status 404 for /"),
+        (f"{INSTALLER} if {LOST_FOR_GOOD} and self.path == '/' else 200", 1, "from / to /install"),
+        (f"{INSTALLER} if {LOST_FOR_GOOD} else 200", 1, "were redirected in a loop"),
+        (f"500 if {LOST_FOR_GOOD} and int(time.monotonic()) % 16 < 2 else 200", 1, "status 500"),
+        ("200 if database_answers() else 404", 0, "web answered differently under the faults"),
+        (INSTALLER, 0, "web did not serve visitors even before the faults"),
+        (response(301, "Location: https://web/"), 0, "web: no request failed"),
+    ],
+    ids=["missing", "installer", "loop", "pool", "passing", "always a loop", "to TLS"],
+)
+def test_a_site_has_recovered_only_if_its_page_works_again(status, exit_code, text, tmp_path):
     fault = {"fault": "pod-failure", "targets": ["pod[app=db]"], "for_s": 8}
-    code, output = chaos_run(tmp_path, manifests, fault, "--probe=installer:80/", "--recover=60s")
-    assert (code, "FAILED recovery of pool" in output) == (1, True), output
-    assert "got status 404 for /, unlike before the faults; it still did so" in output, output
-    assert "were led from / to /install" in output, output
+    manifests = [*real("db", DATABASE), *site("web", status)]
+    code, output = chaos_run(tmp_path, manifests, fault, "--recover=40s")
+    assert (code, "FAILED recovery of web" in output) == (exit_code, exit_code == 1), output
+    assert text in output, output

@@ -17,6 +17,8 @@ _OTHER_PROTOCOLS: Final = frozenset(
 _PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
 _MONITORING: Final = re.compile("metrics|prometheus|telemetry")
 _PUBLIC_PATHS_MAX: Final = 3
+_TOO_MANY_REQUESTS: Final = 429
+"""Our own load may cause this status."""
 _SAFE: Final = "/?&=%:@+,;"
 
 
@@ -42,10 +44,19 @@ class Page(NamedTuple):
 
     def change(self, status: int, path: str) -> str:
         """Say how a response that is no failure differs from those before the faults, or ""."""
+        if status < 400 <= min(self.usual_statuses, default=0):
+            return ""  # The site was still warming up.
         if status // 100 not in {usual // 100 for usual in self.usual_statuses}:
             return f"got status {status} for {self.path}"
         final = path.partition("?")[0]
         return "" if final == self.usual_path else f"were led from {self.path} to {final}"
+
+    def is_lost(self, status: int, path: str) -> bool:
+        """Check whether a page that had worked now gives a client error, or leads elsewhere."""
+        if max(self.usual_statuses, default=400) >= 300 or status == _TOO_MANY_REQUESTS:
+            return False
+        was_direct = self.usual_path == self.path.partition("?")[0]
+        return status >= 400 or (was_direct and bool(self.change(status, path)))
 
     def accepts(self, status: int) -> bool:
         """Check whether a response with this status counts as a success."""
@@ -72,7 +83,12 @@ class Visit:
         statuses = [status for page in self.pages for status in page.usual_statuses]
         # A server for which no page exists may say "not implemented".
         has_server_error = any(status >= 500 and status != 501 for status in root)
-        return "/" in self.unanswered or has_server_error or min(statuses, default=0) >= 400
+        leads_nowhere = any(
+            page.path == "/" and page.is_shallow and {s // 100 for s in page.usual_statuses} == {3}
+            for page in self.pages
+        )
+        is_root_broken = "/" in self.unanswered or has_server_error or leads_nowhere
+        return is_root_broken or min(statuses, default=0) >= 400
 
 
 def _routes(service: str, objects: Objects) -> Iterator[tuple[Object, Object]]:

@@ -131,7 +131,7 @@ def _of_check(check: FailedCheck) -> FindingText:
         examples = f": {'; '.join(faults)}" if faults else ""
         if faults and len(others) > len(faults):
             examples += "; …"
-        lines.append(f"also in {counted(len(others), 'more run')}{examples}")
+        lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
     crashes = crashes_behind(violation, run)
     return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows)

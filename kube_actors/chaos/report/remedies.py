@@ -77,16 +77,22 @@ def add_replica(workload: Workload, service_ports: Iterable[int] = ()) -> Remedy
         return Remedy("let it run on more nodes")
     if path := _data_path(workload):
         return Remedy(f"replicate its data in {path}; a second pod would not share it")
-    for port in sorted({*workload.ports, *service_ports} & _DATA_STORES.keys()):
-        return Remedy(f"set up replication; port {port} suggests {_DATA_STORES[port]}")
-    image = workload.template["spec"]["containers"][0]["image"]
-    if found := _DATA_IMAGES.fullmatch(re.split("[:@]", image.rpartition("/")[2])[0]):
-        return Remedy(f"set up replication; the image {found[0]} keeps data")
+    if sign := _sign_of_store(workload, service_ports):
+        return Remedy(f"set up replication; {sign}")
     proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
     if scaler := workload.autoscaler:
         bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}
         return Remedy(f"minReplicas: 2{proviso}", _patch(scaler, bounds))
     return Remedy(f"replicas: 2{proviso}", _patch(workload.object, {"replicas": 2}))
+
+
+def _sign_of_store(workload: Workload, service_ports: Iterable[int] = ()) -> str:
+    """Say which port or image suggests that a workload is a database, or return ""."""
+    for port in sorted({*workload.ports, *service_ports} & _DATA_STORES.keys()):
+        return f"port {port} suggests {_DATA_STORES[port]}"
+    image = workload.template["spec"]["containers"][0]["image"]
+    found = _DATA_IMAGES.fullmatch(re.split("[:@]", image.rpartition("/")[2])[0])
+    return f"the image {found[0]} keeps data" if found else ""
 
 
 def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
@@ -172,7 +178,7 @@ def roll(workload: Workload, *, unavailable: int) -> Remedy:
     if workload.kind != "Deployment":
         can_change = workload.unavailable != 1 and workload.replicas > 1
         return Remedy("maxUnavailable: 1") if can_change else Remedy()
-    if _data_path(workload) and not unavailable:
+    if (_data_path(workload) or _sign_of_store(workload)) and not unavailable:
         return Remedy()
     update = {"maxUnavailable": unavailable, "maxSurge": 1}
     strategy = {"strategy": {"type": "RollingUpdate", "rollingUpdate": update}}

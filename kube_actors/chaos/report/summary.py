@@ -294,6 +294,8 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
     """Say what the load sent to each Service that runs a program, and what that cannot show."""
 
     def describe(page: Page) -> str:
+        if page.is_shallow and any(300 <= each < 400 for each in page.usual_statuses):
+            return f"{page.path} (its redirect led to no page before any fault)"
         errors = " or ".join(str(each) for each in sorted(page.usual_statuses) if each >= 400)
         return f"{page.path} (status {errors} before any fault too)" if errors else page.path
 

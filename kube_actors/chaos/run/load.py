@@ -72,6 +72,8 @@ class _Target:
     changes: Counter[str] = Factory(Counter)
     has_changed: dict[str, bool] = Factory(dict)
     """For each page that has given its usual response, whether its latest response differed."""
+    lost_pages: dict[str, str] = Factory(dict)
+    """The pages that no longer work, although they give no server error, and what they give."""
     errors_s: deque[float] = Factory(lambda: deque(maxlen=2))
     """The times of the last server errors that followed a success."""
     backends: tuple[Backend, ...] = ()
@@ -444,6 +446,9 @@ class Load:
             if not change or page.path in target.has_changed or answer.status >= _BAD_REQUEST:
                 target.has_changed[page.path] = bool(change)
                 changes.append(change)
+                target.lost_pages.pop(page.path, None)
+                if page.is_lost(answer.status, answer.path):
+                    target.lost_pages[page.path] = change
 
         declined: list[Page] = []
         changes: list[str] = []
@@ -508,8 +513,10 @@ class Load:
         """
         for name, target in self._targets.items():
             is_excused = not target.probe and any(each in lost for each in target.workloads)
-            if self._is_failing(target) and not is_excused:
+            reason = next(iter(target.lost_pages.values()), "")
+            if self._is_failing(target):
                 reason = next(reversed(target.failed.values())).reason
+            if reason and not is_excused:
                 return reason, name.removeprefix("service/") if target.probe else name
         return None
 

@@ -27,6 +27,7 @@ _FIRST_RESPONSE_S: Final = 10.0
 _PERIOD_S: Final = 2.0
 _REDIRECTS: Final = (301, 302, 303, 307, 308)
 _REDIRECTS_MAX: Final = 5
+_LOOP: Final = "were redirected in a loop"
 _BAD_REQUEST, _NOT_IMPLEMENTED = 400, 501
 
 
@@ -174,6 +175,10 @@ class Visitor:
             path = None
             if request.status in _REDIRECTS and not (reason or page.is_shallow):
                 path = redirected_path(page, request.location, self._name, port)
+            # A site behind a proxy that ends TLS sends each plain request to its own HTTPS address.
+            wants_tls = not uses_tls and request.location.lower().startswith("https:")
+            if path in paths and not wants_tls:
+                return Answer(_LOOP, request.status, paths[0])
             if path is None or path in paths or len(paths) > _REDIRECTS_MAX:
                 return Answer(reason, request.status, page.path)
             paths.append(path)

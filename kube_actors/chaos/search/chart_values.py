@@ -29,7 +29,7 @@ _RENDERS_MAX: Final = 8
 _TIMEOUT_S: Final = 60.0
 _NAMES: Final = {
     "replicas": r"replicas?(count)?$",
-    "minReplicas": r"min(imum)?(replicas?)?(count)?$",
+    "minReplicas": r"min(imum)?(replicas?)?(count)?$|^replicas?(count)?$",
     "maxReplicas": r"max(imum)?(replicas?)?(count)?$",
     "strategy": r"strategy$",
     "lifecycle": r"lifecycle(hooks)?$",
