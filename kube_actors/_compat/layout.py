@@ -16,6 +16,7 @@ MOVED_MODULES: Final = {
     "lab.search": "lab.exhaustive",
     "lab.seeded": "lab.randomized",
     "lab.system": "lab.untimed",
+    "lab.workloads": "workloads",
     "machine": "simulation",
     "machine.files": "simulation.files",
     "machine.guest": "simulation.processes",

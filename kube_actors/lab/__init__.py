@@ -33,7 +33,7 @@ from kube_actors.lab.randomized import (
     simulate,
 )
 from kube_actors.lab.stepper import Stepper, Trace
-from kube_actors.lab.workloads import Workload
+from kube_actors.workloads import Workload
 
 __all__ = [
     "Bounds",

@@ -11,12 +11,12 @@ import anyio
 
 from kube_actors.actor import Actor, ActorError, Blob, Delivery, TcpNetwork, Tls, message
 from kube_actors.consensus import Node, NodeDriver, Protocol, Request
-from kube_actors.lab.workloads import require_register
 from kube_actors.raft import Entry
 from kube_actors.replicated import Group, join, node_name, open_disk
 from kube_actors.serialization.values import ValueCodec
 from kube_actors.store.disk import Disk, Recovered
 from kube_actors.store.messages import EntryData, parts_of
+from kube_actors.workloads import require_register
 
 PENDING_MAX: Final = 10_000
 """Unanswered requests that a node remembers; the oldest are then forgotten."""

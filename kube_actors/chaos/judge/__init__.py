@@ -7,6 +7,7 @@ from kube_actors.chaos.judge.exemptions import FAILED_JOB, LEFT_OUT, RESTART, SM
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
+    HistoryAudit,
     Limited,
     LongOutage,
     ManyErrors,
@@ -36,6 +37,7 @@ __all__ = [
     "UnusableClient",
     "CutShort",
     "FewRequests",
+    "HistoryAudit",
     "Limited",
     "LongOutage",
     "ManyErrors",

@@ -9,6 +9,7 @@ from kube_actors.chaos.judge.causes import Diagnosis
 from kube_actors.chaos.plan import PodState
 from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit
+from kube_actors.checkers.consistency import Anomaly
 from kube_actors.checkers.linearizability import Judgement, Model
 from kube_actors.node.runtimes import Property
 
@@ -79,6 +80,29 @@ class UnfinishedReads:
 
     waited_s: float
     failed: Read | None
+
+
+@frozen
+class HistoryAudit:
+    """What the checker of a workload says of the operations of one run.
+
+    Attributes:
+        model: The name of the checker.
+        ok: The number of operations that succeeded.
+        failed: The number of those that certainly had no effect.
+        unknown: The number of those whose outcome is unknown.
+        overlapping: How many answered operations overlapped with another on the same key.
+        anomaly: The smallest anomaly, if the history is invalid.
+        doubt: Why the history is neither valid nor invalid, if that is so.
+    """
+
+    model: str
+    ok: int
+    failed: int
+    unknown: int
+    overlapping: int
+    anomaly: Anomaly | None = None
+    doubt: str = ""
 
 
 @frozen

@@ -98,6 +98,7 @@ class ClientFile:
     watch_s: float = WATCH_S
     occurrences: int = 1
     settings: Mapping[str, object] = Factory(dict)
+    workload: str = ""
 
 
 WriteCheck = Requests | ClientFile
@@ -214,6 +215,11 @@ class Plan:
     def write_check(self) -> WriteCheck | None:
         """The client whose acknowledged writes are checked, if there is one."""
         return self.client or self.requests
+
+    @property
+    def workload(self) -> str:
+        """The workload of the client file, as ``--model`` names it; "" for a set of writes."""
+        return self.client.workload if self.client else ""
 
     @property
     def load_rate(self) -> float:

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from attrs import Factory, define, field
 
 from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge import HistoryAudit
 from kube_actors.chaos.judge.causes import Diagnosis, Signal, pods_at
 from kube_actors.chaos.plan import Application, Group, PodState, Visit
 from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Record, Traffic
@@ -72,6 +73,8 @@ class Result:
         starvation: The longest wait of its pods for a processor, and the warning about it.
         links: The other workloads that each workload talked to before the faults.
         diagnoses: The harms that the run did, and their causes.
+        history: What the checker said of the operations of the client file's workload.
+        history_file: Those operations as Jepsen's EDN, compressed with zlib.
         record: All that the run observed, for saving with the report.
     """
 
@@ -122,6 +125,8 @@ class Result:
     starvation: tuple[float, str] | None = None
     links: dict[str, tuple[str, ...]] = Factory(dict)
     diagnoses: tuple[Diagnosis, ...] = ()
+    history: HistoryAudit | None = None
+    history_file: bytes = field(default=b"", repr=False)
     record: Record | None = field(default=None, eq=False, repr=False)
 
     @property

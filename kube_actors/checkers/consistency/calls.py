@@ -4,7 +4,7 @@ import math
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, Final
 
-from attrs import define, frozen
+from attrs import define, field, frozen
 
 from kube_actors.checkers.linearizability import Event, HistoryError, Model, operations
 
@@ -26,6 +26,8 @@ class Call:
         result: The value of the reply, if the outcome is ``ok``.
         returned: The position of its outcome; infinite if that is unknown.
         final: It is a read after all faults and writes have ended.
+        began_s: The time of its invocation, if the history has times.
+        ended_s: When it returned, or its client stopped waiting.
     """
 
     client: Hashable
@@ -38,6 +40,8 @@ class Call:
     result: Any = None
     returned: float = math.inf
     final: bool = False
+    began_s: float = 0.0
+    ended_s: float = 0.0
 
     def __str__(self) -> str:
         argument = "" if self.value is None else f" {brief(self.value)}"
@@ -47,10 +51,14 @@ class Call:
 
 @frozen
 class Anomaly:
-    """A checker's finding: the ``name`` of the property or anomaly, and the evidence."""
+    """A checker's finding: the ``name`` of the property or anomaly, and the evidence.
+
+    ``calls`` has the calls that the text is about.
+    """
 
     name: str
     text: str
+    calls: tuple[Call, ...] = field(default=(), eq=False)
 
 
 class _Untyped(Model):

@@ -99,7 +99,7 @@ def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -
     from kube_actors.cli.progress import ProgressBar
     from kube_actors.faults import Schedule
     from kube_actors.lab import Setup, Summary, load_protocol, run_seeds
-    from kube_actors.lab.workloads import find_workload, is_register
+    from kube_actors.workloads import find_workload, is_register
 
     if given["schedule"] and given["faults"]:
         raise click.UsageError("--faults generates faults, so it cannot be used with --schedule")

@@ -238,7 +238,8 @@ def _specification(
 def _check_with_workload(
     source: str, history: "Sequence[consistency.Call]"
 ) -> "consistency.Anomaly | None":
-    from kube_actors.lab import LabError, workloads
+    from kube_actors import workloads
+    from kube_actors.consensus import LabError
 
     with as_usage_error(LabError):
         return workloads.run_checker(workloads.find_workload(source)(workloads.Mix()), history)

@@ -6,7 +6,7 @@ from random import Random
 from typing import Final
 
 from kube_actors.consensus import LabError, Request
-from kube_actors.lab.workloads import WORKLOADS, Call, LogWorkload, Workload, find_workload
+from kube_actors.workloads import WORKLOADS, Call, LogWorkload, Workload, find_workload
 
 
 class _Echo(Workload):

@@ -13,8 +13,8 @@ from kube_actors.invariants import Violation
 from kube_actors.lab.randomized.recorder import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
-from kube_actors.lab.workloads import is_register
 from kube_actors.simulation.protocol import Watcher, message_kind
+from kube_actors.workloads import is_register
 
 _TIMERLESS_S: Final = 0.1
 _REPLIES: Final = 8

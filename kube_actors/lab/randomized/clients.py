@@ -16,7 +16,7 @@ from kube_actors.lab.randomized.history import (
     snapshot,
 )
 from kube_actors.lab.randomized.setup import Setup
-from kube_actors.lab.workloads import Mix, is_register, workload_of
+from kube_actors.workloads import Mix, is_register, workload_of
 
 __all__ = ["Clients", "Operation"]
 

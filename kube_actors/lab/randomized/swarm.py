@@ -15,8 +15,8 @@ from kube_actors.consensus import LabError, Node
 from kube_actors.lab.randomized.calibration import Profile
 from kube_actors.lab.randomized.mix import Mix, Rotation, Rule
 from kube_actors.lab.randomized.setup import Setup
-from kube_actors.lab.workloads import is_register
 from kube_actors.simulation.protocol import MEMBERSHIP
+from kube_actors.workloads import is_register
 
 GROUPS: Final[Mapping[str, Mapping[str, float]]] = {
     "process": {"kill": 16, "crash": 2, "power-loss": 10, "pause": 4},

@@ -20,7 +20,7 @@ from kube_actors.consensus.protocols import RaftNode
 from kube_actors.lab.models import MODELS, Model, find_model
 from kube_actors.lab.untimed.process import Driver
 from kube_actors.lab.untimed.raft import with_timers
-from kube_actors.lab.workloads import require_register
+from kube_actors.workloads import require_register
 
 NODES_MAX: Final = 64
 

@@ -5,7 +5,7 @@ from random import Random
 from typing import ClassVar
 
 from kube_actors.consensus import Request
-from kube_actors.lab.workloads.workload import ModelWorkload
+from kube_actors.workloads.workload import ModelWorkload
 
 
 class SetWorkload(ModelWorkload):

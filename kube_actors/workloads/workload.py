@@ -13,11 +13,15 @@ from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error
 
 @frozen
 class Mix:
-    """The number of ``keys`` of a run, and its shares of ``reads`` and of compare-and-set."""
+    """The number of ``keys`` of a run, and its shares of ``reads`` and of compare-and-set.
+
+    The keys are the integers from ``first_key`` on.
+    """
 
     keys: int = 1
     reads: float = 0.5
     cas: float = 0.0
+    first_key: int = 0
 
 
 class Workload:

@@ -4,7 +4,7 @@ from random import Random
 from typing import Final
 
 from kube_actors.consensus import Request
-from kube_actors.lab.workloads.workload import Mix, ModelWorkload
+from kube_actors.workloads.workload import Mix, ModelWorkload
 
 _KEYS_MIN: Final = 3
 _STEPS_MAX: Final = 4
@@ -29,7 +29,7 @@ class ListAppendWorkload(ModelWorkload):
         for _ in range(random.randint(1, _STEPS_MAX)):
             slot = random.randrange(slots)
             generation, length = divmod(self._appends.setdefault(slot, 0), _APPENDS_PER_KEY)
-            key = slot + slots * generation
+            key = self.mix.first_key + slot + slots * generation
             if random.random() < self.mix.reads:
                 steps.append(("r", key, None))
             else:

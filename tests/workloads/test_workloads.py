@@ -4,8 +4,8 @@ import pytest
 
 from kube_actors.faults import Entry, Partition, Schedule
 from kube_actors.lab import LabError, Request, Setup, Stepper, Workload, load_protocol, simulate
-from tests.lab.workloads import protocols
-from tests.lab.workloads.protocols import (
+from tests.workloads import protocols
+from tests.workloads.protocols import (
     Database,
     Gossip,
     NoIsolation,

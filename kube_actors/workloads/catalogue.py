@@ -4,17 +4,17 @@ from typing import Final
 
 from kube_actors.checkers.consistency import LEVELS
 from kube_actors.consensus import LabError, Node, load_from_file
-from kube_actors.lab.workloads.convergent import (
+from kube_actors.workloads.convergent import (
     BroadcastWorkload,
     GCounterWorkload,
     PnCounterWorkload,
     SetWorkload,
     UniqueIdsWorkload,
 )
-from kube_actors.lab.workloads.linearizable import LockWorkload, RegisterWorkload
-from kube_actors.lab.workloads.list_append import ListAppendWorkload
-from kube_actors.lab.workloads.log import LogWorkload
-from kube_actors.lab.workloads.workload import Workload
+from kube_actors.workloads.linearizable import LockWorkload, RegisterWorkload
+from kube_actors.workloads.list_append import ListAppendWorkload
+from kube_actors.workloads.log import LogWorkload
+from kube_actors.workloads.workload import Workload
 
 WORKLOADS: Final[dict[str, type[Workload]]] = {
     "register": RegisterWorkload,

@@ -5,7 +5,7 @@ from random import Random
 from typing import Any
 
 from kube_actors.consensus import Request
-from kube_actors.lab.workloads.workload import Mix, ModelWorkload
+from kube_actors.workloads.workload import Mix, ModelWorkload
 
 
 class LogWorkload(ModelWorkload):

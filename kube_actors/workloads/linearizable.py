@@ -17,7 +17,7 @@ from kube_actors.checkers.linearizability import (
     explain,
 )
 from kube_actors.consensus import LabError, Request
-from kube_actors.lab.workloads.workload import Mix, Workload
+from kube_actors.workloads.workload import Mix, Workload
 
 CHECK_STEPS_MAX: Final = 2_000_000
 
@@ -99,7 +99,7 @@ class RegisterWorkload(LinearizableWorkload):
 
     def generate(self, random: Random, id: int, client: int) -> Request:
         """Draw a key and a function."""
-        key = random.randrange(self.mix.keys)
+        key = self.mix.first_key + random.randrange(self.mix.keys)
         draw = random.random()
         if draw < self.mix.reads:
             return Request(id, "read", None, key)
@@ -134,7 +134,7 @@ class LockWorkload(LinearizableWorkload):
             acquire = random.choice(self._unanswered)
         if acquire is not None:
             return Request(id, "release", acquire.value, acquire.key)
-        return Request(id, "acquire", id, random.randrange(self.mix.keys))
+        return Request(id, "acquire", id, self.mix.first_key + random.randrange(self.mix.keys))
 
     def on_outcome(self, client: int, request: Request, outcome: str, result: Any) -> None:
         """Track the token that the client may hold."""
