@@ -53,7 +53,10 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
     "--exclude": ("Neither load nor judge this Service.", _MANY | {"metavar": "[NS/]SERVICE"}),
     "--requests": ("A write and a read: fail if an acknowledged write is lost or doubled.", _FILE),
-    "--client": ("The same, by the functions write(value) and read() of a Python file.", _FILE),
+    "--client": (
+        "Python functions for a set, registers, transactions, locks, a queue or unique IDs.",
+        _FILE,
+    ),
     "--rate": ("Requests a second to each Service [default: 10; real pods: 1].", {"type": Limit()}),
     "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
     "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
@@ -61,7 +64,11 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "--max-stale": ("Fail if a read lacks an older value, or has one that vanishes.", _LIMIT),
     "--always": ("Checks that hold after every change.", _PATHS),
     "--expect": ("Checks that hold after recovery.", _PATHS),
-    "--model": ("The model of the pods' history [default: the first that fits].", {}),
+    "--model": (
+        "The checker of the client's operations or the pods' history, such as "
+        "list-append/serializable or file.py:Class [default: the first that fits].",
+        {},
+    ),
     "--schedule": ("A schedule or Chaos Mesh file, in place of generated faults.", _MANY | _FILE),
     "--duration": ("The length of a seed's faults.", {"default": 120.0, "type": Duration()}),
     "--recover": ("The time to start, and to recover.", {"default": 600.0, "type": Duration()}),
@@ -97,7 +104,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     Raises ValueError, OSError or StatusError.
     """
     from kube_actors import chaos, operators
-    from kube_actors.checkers.linearizability import MODELS
+    from kube_actors.chaos.plan import check_model
     from kube_actors.cli.image_catalogue import read_images
 
     if faults and options["schedule"]:
@@ -106,10 +113,8 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         raise ValueError("--client takes the place of --requests: give only one of them")
     if options["max_stale"] is not None and not (options["client"] or options["requests"]):
         raise ValueError("--max-stale judges reads, so it needs --client or --requests")
-    if options["model"] not in (None, *MODELS):
-        raise ValueError(
-            f"--model: unknown model {options['model']!r}; choose from {', '.join(MODELS)}"
-        )
+    client = options["client"] and chaos.read_client(options["client"])
+    check_model(options["model"] or "", client)
     if not 0.1 <= (options["rate"] or 1) <= _RATE_MAX:
         raise ValueError(
             f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second, got {options['rate']}"
@@ -144,8 +149,12 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         model=options["model"] or "",
         excluded=options["exclude"],
         jumps=not options["no_jumps"],
-        client=options["client"] and chaos.read_client(options["client"]),
+        client=client,
     )
+    if plan.workload and options["max_stale"] is not None:
+        raise ValueError(
+            "--max-stale is for write and read; this workload's model judges its reads"
+        )
     return choose_pods(plan, options)
 
 

@@ -20,6 +20,7 @@ EXAMPLES: Final = {
     "operator_test.py": "two operators in a simulated cluster with faults (needs pytest)",
     "operators": "operators with one bug each, for `kube-actors test`",
     "orders": "gunicorn, Celery, Redis and PostgreSQL with three bugs, for `kube-actors chaos run`",
+    "postgres-isolation": "transactions that break snapshot isolation, for `kube-actors chaos run`",
     "raft": "the Raft library on its own",
     "redis-sentinel": "a failover that loses acknowledged writes, for `kube-actors chaos run`",
     "shop": "a Python application with three bugs, and a search that finds them",
@@ -48,7 +49,7 @@ def examples(names: tuple[str, ...], everything: bool, to: Path) -> None:
     """
     chosen = [_resolve(name) for name in names]
     if not chosen and not everything:
-        echo(*(f"{Path(name).stem:18}{about}" for name, about in EXAMPLES.items()))
+        echo(*(f"{Path(name).stem:20}{about}" for name, about in EXAMPLES.items()))
         echo("", "To copy one into ./examples: kube-actors examples NAME")
     for name in EXAMPLES if everything else chosen:
         try:

@@ -9,6 +9,7 @@ from kube_actors.workloads.catalogue import (
     WORKLOADS,
     find_workload,
     is_register,
+    load_class,
     require_register,
     workload_of,
 )
@@ -26,6 +27,7 @@ __all__ = [
     "Workload",
     "find_workload",
     "is_register",
+    "load_class",
     "require_register",
     "run_checker",
     "workload_of",

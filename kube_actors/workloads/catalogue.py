@@ -38,7 +38,7 @@ def find_workload(source: object) -> type[Workload]:
     """Return the workload for a built-in name, ``file.py:Class`` or a class. Raises LabError."""
     workload = source
     if isinstance(source, str):
-        workload = WORKLOADS.get(source) or _load(source)
+        workload = WORKLOADS.get(source) or load_class(source)
     if not isinstance(workload, type) or not issubclass(workload, Workload):
         raise LabError(f"the workload {source!r} is not a subclass of kube_actors.lab.Workload")
     for method in ("generate", "check"):
@@ -47,7 +47,7 @@ def find_workload(source: object) -> type[Workload]:
     return workload
 
 
-def _load(source: str) -> object:
+def load_class(source: str) -> object:
     """Run the file of ``file.py:Class``, and return that class or None. Raises LabError."""
     path, _, name = source.rpartition(":")
     if not path:

@@ -24,11 +24,14 @@ from kube_actors.chaos.judge.findings import (
     WrongHistory,
     WrongWrites,
 )
+from kube_actors.chaos.judge.histories import INVALID_HISTORY, calls_of
 from kube_actors.chaos.judge.own_events import CLUSTER_NOTICES
 from kube_actors.chaos.judge.verdict import is_damaged, judge_run
 from kube_actors.chaos.judge.writes import reads_left_s
 
 __all__ = [
+    "INVALID_HISTORY",
+    "calls_of",
     "FAILED_JOB",
     "LEFT_OUT",
     "RESTART",

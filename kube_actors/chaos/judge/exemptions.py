@@ -75,6 +75,14 @@ UNDECIDED_HISTORY: Final = Exemption(
     "The pods' history is too hard to judge or has no completed operation, and `--model` was not "
     "given.",
 )
+DUPLICATE_DELIVERY: Final = Exemption(
+    "duplicate-delivery", "A queue delivered an element more than once, which most queues may."
+)
+UNANSWERED_DEQUEUE: Final = Exemption(
+    "unanswered-dequeue",
+    "An acknowledged element never came out of a queue, but a dequeue with an unknown outcome may "
+    "have taken it.",
+)
 MISSED_FAULT: Final = Exemption(
     "missed-fault",
     "A generated or repeated fault found its target down, or the API refused a fault, and others "
@@ -104,6 +112,8 @@ EXEMPTIONS: Final = (
     FAILED_READ,
     VANISHED_READ,
     UNDECIDED_HISTORY,
+    DUPLICATE_DELIVERY,
+    UNANSWERED_DEQUEUE,
     MISSED_FAULT,
     UNREACHABLE_POD,
 )

@@ -94,6 +94,7 @@ class HistoryAudit:
         overlapping: How many answered operations overlapped with another on the same key.
         anomaly: The smallest anomaly, if the history is invalid.
         doubt: Why the history is neither valid nor invalid, if that is so.
+        duplicates: The number of elements that a queue delivered more than once.
     """
 
     model: str
@@ -103,6 +104,7 @@ class HistoryAudit:
     overlapping: int
     anomaly: Anomaly | None = None
     doubt: str = ""
+    duplicates: int = 0
 
 
 @frozen
@@ -117,6 +119,7 @@ Detail = (
     Stop
     | Property
     | WrongHistory
+    | HistoryAudit
     | WrongWrites
     | StaleReads
     | UnfinishedReads
@@ -200,6 +203,7 @@ class RunVerdict:
         is_history_undecided: True if the pods logged a history that could not be judged.
         reads: What the reads during the faults showed, if one succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.
+        history: What the checker said of the operations of the client file's workload.
     """
 
     findings: tuple[RunFinding, ...]
@@ -212,6 +216,7 @@ class RunVerdict:
     is_history_undecided: bool
     reads: ReadAudit | None = None
     diagnoses: tuple[Diagnosis, ...] = ()
+    history: HistoryAudit | None = None
 
 
 Observations = list[RunFinding | Exempted]

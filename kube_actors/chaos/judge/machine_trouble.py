@@ -11,6 +11,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.chaos.judge.findings import (
     CutShort,
     FewRequests,
+    HistoryAudit,
     Limited,
     LongOutage,
     ManyErrors,
@@ -66,7 +67,7 @@ def find_trouble(plan: Plan, record: Record, findings: Sequence[RunFinding]) -> 
         blind_s = max(_BLIND_S, limits.outage_s or 0)
         stalls = record.stalls if limits.on_requests and not record.is_preparation else ()
         return next((Stall(*stall) for stall in stalls if stall[1] - stall[0] > blind_s), None)
-    of_data = (Property, WrongHistory, WrongWrites, StaleReads)
+    of_data = (Property, HistoryAudit, WrongHistory, WrongWrites, StaleReads)
     if any(isinstance(found.detail, of_data) for found in findings):
         return None
     if record.stop and findings[0].invariant in ("start", "recovery"):

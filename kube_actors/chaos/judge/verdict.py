@@ -1,7 +1,6 @@
 """Judges a record by all checks."""
 
 from collections.abc import Iterator
-from contextlib import suppress
 
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
@@ -10,27 +9,23 @@ from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
     FAILED_JOB,
     RECOVERED_CRASH,
-    UNDECIDED_HISTORY,
 )
 from kube_actors.chaos.judge.faults import failed_jobs, find_crashes, judge_misses
 from kube_actors.chaos.judge.findings import (
     FewRequests,
     LongOutage,
     ManyErrors,
-    Observations,
     RunFinding,
     RunVerdict,
     StaleReads,
-    WrongHistory,
     WrongWrites,
 )
+from kube_actors.chaos.judge.histories import INVALID_HISTORY, judge_operations, judge_pods_history
 from kube_actors.chaos.judge.machine_trouble import find_starvation, find_trouble
 from kube_actors.chaos.judge.rollouts import judge_rollouts
 from kube_actors.chaos.judge.writes import judge_reads, judge_writes
 from kube_actors.chaos.plan import Limits, Plan
 from kube_actors.chaos.record import Holdup, NoFirstResponse, Record, Silence
-from kube_actors.checkers import linearizability
-from kube_actors.checkers.linearizability import MODELS, HistoryError, Verdict
 from kube_actors.invariants import Violation
 
 
@@ -47,7 +42,8 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     missed, error = judge_misses(plan, record, may_miss=may_miss)
     if error and not record.stop:
         raise ValueError(f"a fault could not be injected: {error}")
-    model, of_history = _judge_history(plan, record)
+    pods_check, of_history = judge_pods_history(plan, record)
+    history, of_operations = judge_operations(record)
     audit, of_writes = judge_writes(plan, record)
     reads, of_reads = judge_reads(plan, record)
     of_rollouts = judge_rollouts(record)
@@ -55,6 +51,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         *_stop(record),
         *_violated_properties(record),
         *of_history,
+        *of_operations,
         *of_writes,
         *of_reads,
         *of_rollouts,
@@ -73,7 +70,8 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     checks = _checks(plan, record) | {
         "acknowledged writes": audit,
         "max-stale": reads and plan.limits.stale_s is not None,
-        f"linearizability ({model})": model,
+        pods_check: pods_check,
+        f"{INVALID_HISTORY} ({plan.workload})": history and not history.doubt,
     }
     return RunVerdict(
         findings,
@@ -83,9 +81,10 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         tuple(crashes),
         audit,
         tuple(find_starvation(record)),
-        is_history_undecided=bool(record.history) and not model,
+        is_history_undecided=bool(record.history) and not pods_check,
         reads=reads,
         diagnoses=tuple(diagnose(record, crashes)),
+        history=history,
     )
 
 
@@ -122,30 +121,6 @@ def _violated_properties(record: Record) -> Iterator[RunFinding]:
         if found.violated and (seen := found.counterexample):
             time_s = min(max(seen.time - record.epoch_s, 0), record.end_s)
             yield RunFinding("property", f"pod/{seen.namespace}/{seen.pod}", time_s, found)
-
-
-def _judge_history(plan: Plan, record: Record) -> tuple[str, Observations]:
-    """Return the name of the model if the pods' history could be judged, and what was wrong."""
-    if not record.history:
-        if plan.model and not record.stop:
-            raise ValueError("--model has nothing to check: no pod wrote to $KUBE_ACTORS_HISTORY")
-        return "", []
-    events = linearizability.read_history(record.history)
-    for model in [MODELS[plan.model]] if plan.model else MODELS.values():
-        with suppress(*() if plan.model else (HistoryError,)):
-            operations = linearizability.operations(events, model)
-            break
-    else:
-        raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
-    judgement = linearizability.check_operations(operations, model)
-    is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
-    if not (is_judged or plan.model):
-        return "", [Exempted(UNDECIDED_HISTORY, model.name)]
-    if is_judged and judgement.verdict is Verdict.LINEARIZABLE:
-        return model.name, []
-    detail = WrongHistory(model, judgement if is_judged else None)
-    finding = RunFinding("linearizability", model.name, record.end_s, detail)
-    return model.name if is_judged else "", [finding]
 
 
 def _checks(plan: Plan, record: Record) -> dict[str, object]:

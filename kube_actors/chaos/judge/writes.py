@@ -25,21 +25,24 @@ from kube_actors.chaos.judge.findings import (
     UnfinishedReads,
     WrongWrites,
 )
+from kube_actors.chaos.judge.histories import final_reads_left_s
 from kube_actors.chaos.plan import Plan, WriteCheck
-from kube_actors.chaos.record import Read, Record, WriteHistory
+from kube_actors.chaos.record import OperationHistory, Read, Record, WriteHistory
 from kube_actors.checkers import ReadAudit, SetRead, WriteAudit, audit_reads, audit_writes
 
 _Counts = frozenset[tuple[str, int]]
 _FULL_S: Final = 5.0
 
 
-def reads_left_s(check: WriteCheck, history: WriteHistory) -> float:
+def reads_left_s(check: WriteCheck, history: WriteHistory | OperationHistory) -> float:
     """Return for how much longer the reads must go on; 0 if they have a result.
 
     A loss is final once it is seen ``settle_s`` after the last change. A pass needs ``watch_s`` in
     which every read was right. Replicas behind one front end may take turns, so only a result that
     was not seen before is a change, and after a read that went back, a pass needs ``settle_s`` too.
     """
+    if isinstance(history, OperationHistory):
+        return final_reads_left_s(check.settle_s, history)
     if not history.rounds or _failed_read(history):
         return math.inf
     answered = [read for reads in history.rounds for read in reads if read.counts is not None]

@@ -29,7 +29,7 @@ from kube_actors.chaos.plan.application import (
     state_of,
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
-from kube_actors.chaos.plan.client_file import read_client
+from kube_actors.chaos.plan.client_file import check_model, read_client
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
 from kube_actors.chaos.plan.experiments import (
     combination,
@@ -51,6 +51,7 @@ from kube_actors.chaos.plan.plan import (
     VALUE,
     Chart,
     ClientFile,
+    Functions,
     Limits,
     Plan,
     Probe,
@@ -84,8 +85,24 @@ from kube_actors.chaos.plan.visits import (
     public_paths,
     redirected_path,
 )
+from kube_actors.chaos.plan.workloads import (
+    SET_SIGNATURES,
+    SIGNATURES,
+    checker_class,
+    defined_workloads,
+    generator_class,
+    is_class,
+)
 
 __all__ = [
+    "Functions",
+    "check_model",
+    "SET_SIGNATURES",
+    "SIGNATURES",
+    "checker_class",
+    "defined_workloads",
+    "generator_class",
+    "is_class",
     "HOOK",
     "Chart",
     "patched",

@@ -1,14 +1,23 @@
-"""The file of ``--client``: Python functions that write a value, and read all values."""
+"""The file of ``--client``: the Python functions of a workload."""
 
 import ast
 import os
 import sys
 import traceback
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from kube_actors.chaos.plan.plan import ClientFile
+from kube_actors.chaos.plan.plan import ClientFile, Functions
+from kube_actors.chaos.plan.workloads import (
+    CLIENT_MODELS,
+    checker_class,
+    choose_workload,
+    generator_class,
+    is_class,
+)
+from kube_actors.checkers.linearizability import MODELS
 from kube_actors.serialization import Malformed, in_unit
 
 _WAITS: Final = {"SETTLE": "settle_s", "WATCH": "watch_s"}
@@ -31,7 +40,76 @@ def read_client(path: Path) -> ClientFile:
                 if name in _WAITS:
                     waits[_WAITS[name]] = _wait_s(value, f"{path}:{node.lineno}: {name}")
                     settings[name] = getattr(value, "value", None)
-    return ClientFile(path.absolute(), _interpreter(source, path), settings=settings, **waits)
+    functions = _functions(module, path.absolute().parent, (path.stem,))
+    interpreter = _interpreter(source, path)
+    return ClientFile(path.absolute(), interpreter, settings=settings, functions=functions, **waits)
+
+
+def check_model(model: str, client: ClientFile | None) -> None:
+    """Raise ValueError unless a model is known, and the client file has a workload for it."""
+    known = [*MODELS, *(name for name in CLIENT_MODELS if name not in MODELS)]
+    if model and model not in known and not is_class(model):
+        names = ", ".join(known)
+        raise ValueError(f"--model: unknown model {model!r}; choose from {names}, or file.py:Class")
+    if is_class(model):
+        checker_class(model)
+    if client is None:
+        return
+    try:
+        workload = choose_workload(client.functions, model)
+    except ValueError as error:
+        raise ValueError(f"--client: {client.path}: {error}") from None
+    if workload:
+        generator_class(workload, client.functions)
+
+
+def _functions(module: ast.Module, directory: Path, importers: tuple[str, ...]) -> Functions:
+    """Return what a module defines, or imports from the user's modules beside it.
+
+    Libraries have names such as ``get`` and ``connect`` too, so only ``write`` and ``read`` count
+    if they come from one.
+    """
+    found: dict[str, tuple[str, ...]] = {}
+    for node in _top_level(module.body):
+        match node:
+            case ast.FunctionDef(name, parameters) | ast.AsyncFunctionDef(name, parameters):
+                found[name] = _names(parameters)
+            case ast.Assign(targets, value):
+                names = (n for target in targets for n in ast.walk(target))
+                own = _names(value.args) if isinstance(value, ast.Lambda) else ()
+                own = found.get(value.id, own) if isinstance(value, ast.Name) else own
+                found |= {each.id: own for each in names if isinstance(each, ast.Name)}
+            case ast.ImportFrom(str(source), aliases) if source not in importers:
+                neighbour = _parse_neighbour(source, directory)
+                theirs: Functions = {"write": ("value",), "read": ()}
+                if neighbour:
+                    theirs = _functions(neighbour, directory, (*importers, source))
+                for alias in aliases:
+                    if alias.name == "*" and neighbour:
+                        found |= theirs
+                    elif alias.name in theirs or alias.asname in ("write", "read"):
+                        found[alias.asname or alias.name] = theirs.get(alias.name, ())
+    return found
+
+
+def _top_level(statements: Iterable[ast.AST]) -> Iterator[ast.AST]:
+    """Yield a module's statements, also those within ``if``, ``try`` and ``with``."""
+    for node in statements:
+        yield node
+        if isinstance(node, ast.If | ast.Try | ast.ExceptHandler | ast.With):
+            yield from _top_level(ast.iter_child_nodes(node))
+
+
+def _names(parameters: ast.arguments) -> tuple[str, ...]:
+    return tuple(each.arg for each in (*parameters.posonlyargs, *parameters.args))
+
+
+def _parse_neighbour(name: str, directory: Path) -> ast.Module | None:
+    base = directory.joinpath(*name.split("."))
+    for path in (base.with_suffix(".py"), base / "__init__.py"):
+        with suppress(OSError, SyntaxError, ValueError):
+            return ast.parse(path.read_bytes())
+    return None
 
 
 def _wait_s(value: ast.expr | None, where: str) -> float:

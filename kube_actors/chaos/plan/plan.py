@@ -10,6 +10,7 @@ from attrs import Factory, frozen
 
 from kube_actors.api import Object
 from kube_actors.campaign import Check
+from kube_actors.chaos.plan.workloads import choose_workload
 from kube_actors.cluster import PodNetworkName
 from kube_actors.faults import Schedule
 
@@ -22,6 +23,9 @@ SETTLE_S: Final = 120.0
 WATCH_S: Final = 20.0
 _RATE: Final = 10.0
 _FIRST_WRITE_S: Final = 60.0
+
+Functions = Mapping[str, tuple[str, ...]]
+"""The names of the positional parameters of each function that a client file defines."""
 
 
 @frozen
@@ -86,10 +90,10 @@ class Requests:
 
 @frozen
 class ClientFile:
-    """A Python file with the functions ``write`` and ``read``, and the Python that runs it.
+    """A Python file with the functions of a workload, and the Python that runs it.
 
-    ``settings`` has its constants as they are written, or None. The other fields mean what those of
-    ``Requests`` do.
+    ``settings`` has its constants as they are written, or None. Without ``functions``, it has
+    ``write`` and ``read``. The other fields mean what those of ``Requests`` do.
     """
 
     path: Path
@@ -98,7 +102,12 @@ class ClientFile:
     watch_s: float = WATCH_S
     occurrences: int = 1
     settings: Mapping[str, object] = Factory(dict)
-    workload: str = ""
+    functions: Functions = Factory(dict)
+
+    @property
+    def takes_address(self) -> bool:
+        """True if its ``connect`` takes the address of a member."""
+        return bool(self.functions.get("connect"))
 
 
 WriteCheck = Requests | ClientFile
@@ -165,7 +174,7 @@ class Plan:
         cluster: Further arguments of ``Cluster``, such as ``images``. They override the fields.
         namespace: The namespace of manifests that name none.
         rate: The requests per second to each Service: by default 10, or 1 in real time.
-        model: The name of the model for the pods' history; by default the first that fits it.
+        model: The checker of the client file's workload, or else of the pods' history.
         skip_idle: With ``real_time``, jump over the time in which the cluster and all pods wait.
         requests: The writes to send as load, and the read that checks them after recovery.
         repeats: How often a failing run is repeated; by default twice on skipped time, else never.
@@ -219,7 +228,7 @@ class Plan:
     @property
     def workload(self) -> str:
         """The workload of the client file, as ``--model`` names it; "" for a set of writes."""
-        return self.client.workload if self.client else ""
+        return choose_workload(self.client.functions, self.model) if self.client else ""
 
     @property
     def load_rate(self) -> float:

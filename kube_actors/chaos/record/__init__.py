@@ -35,6 +35,7 @@ from kube_actors.chaos.record.events import (
     WriteHistory,
 )
 from kube_actors.chaos.record.files import read_record, write_record
+from kube_actors.chaos.record.operations import Operation, OperationHistory, Outcome
 from kube_actors.chaos.record.record import PodTimeline, Record
 from kube_actors.chaos.record.traffic import (
     NO_ENDPOINT,
@@ -52,6 +53,9 @@ from kube_actors.chaos.record.traffic import (
 )
 
 __all__ = [
+    "Operation",
+    "OperationHistory",
+    "Outcome",
     "LogGap",
     "NODE_DOWN",
     "NOT_LISTENING",

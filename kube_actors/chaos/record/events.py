@@ -199,9 +199,12 @@ class CheckFails:
 
 @frozen
 class NoFirstResponse:
-    """Before any fault, the client's set-up, every write or every read failed."""
+    """Before any fault, the client's set-up or every call of one function failed.
 
-    request: Literal["set-up", "write", "read", "read_member"]
+    ``request`` is "set-up", "write", "read", or the name of another function of the client file.
+    """
+
+    request: str
     rejection: Rejection
 
 
@@ -301,7 +304,7 @@ class SparedVolume:
 
 @frozen
 class UnreadWorkload:
-    """A workload from none of whose pods the client's ``read_member`` could read."""
+    """A workload from none of whose pods ``read_member``, or a bound client, got an answer."""
 
     workload: str
     rejection: Rejection

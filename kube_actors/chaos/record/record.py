@@ -19,6 +19,7 @@ from kube_actors.chaos.record.events import (
     Withheld,
     WriteHistory,
 )
+from kube_actors.chaos.record.operations import OperationHistory
 from kube_actors.chaos.record.traffic import Traffic
 from kube_actors.cluster.programs import Refusal
 from kube_actors.faults import Evidence, Schedule
@@ -57,6 +58,7 @@ class Record:
         visits: What the load sent to each Service that runs a program, and has no probe or writes.
         excluded: The Services that the user left out.
         writes: The writes of the plan's client, if the run came as far as reading them.
+        operations: Those of the client file's workload, if it is no set of writes.
         properties: What the pods reported.
         history: The operations that the pods logged, as JSON lines.
         has_monitor: True if the store's protocol was checked.
@@ -105,6 +107,7 @@ class Record:
     visits: Mapping[str, Visit] = Factory(dict)
     excluded: tuple[str, ...] = ()
     writes: WriteHistory | None = None
+    operations: OperationHistory | None = None
 
     properties: tuple[Property, ...] = ()
     history: str = ""

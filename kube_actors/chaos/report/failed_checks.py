@@ -3,12 +3,19 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.judge import INVALID_HISTORY
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.result import Result
 from kube_actors.chaos.report.rows import Row
 from kube_actors.invariants import Violation
 
-DATA_CHECKS: Final = ("lost-writes", "duplicate-writes", "vanished-reads", "linearizability")
+DATA_CHECKS: Final = (
+    "lost-writes",
+    "duplicate-writes",
+    "vanished-reads",
+    "linearizability",
+    INVALID_HISTORY,
+)
 READINESS_CHECKS: Final = ("start", "recovery")
 LIMIT_CHECKS: Final = ("max-outage", "max-errors", "max-drain")
 

@@ -8,6 +8,7 @@ from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.dependencies import find_dependencies, untested_stores
 from kube_actors.chaos.report.failed_checks import failed_checks
+from kube_actors.chaos.report.histories import summarize_operations
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
     counted,
@@ -187,6 +188,9 @@ def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
     for count, fate in ((lost, "lost"), (doubled, "applied twice")):
         if count:
             yield f"{count:,} acknowledged write{' was' if count == 1 else 's were'} {fate}"
+    invalid = [run.history for run in results if run.history and run.history.anomaly]
+    if names := dict.fromkeys(each.anomaly.name for each in invalid if each.anomaly):
+        yield f"the history is invalid for {invalid[0].model} ({', '.join(names)})"
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:
@@ -264,6 +268,8 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
         if unread:
             runs = counted(unread, "run")
             lines[-1] += f"; not counting {runs} that ended before the final reads"
+    if histories := [result.history for result in results if result.history]:
+        lines.append(summarize_operations(histories))
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))

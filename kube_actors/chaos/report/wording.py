@@ -11,6 +11,7 @@ from kube_actors.chaos.judge import (
     SMALL_CLUSTER,
     CutShort,
     FewRequests,
+    HistoryAudit,
     Limited,
     LongOutage,
     ManyErrors,
@@ -32,6 +33,7 @@ from kube_actors.chaos.plan import (
     READY,
     Application,
     Plan,
+    defined_workloads,
     pods_by_workload,
     state_of,
 )
@@ -58,6 +60,7 @@ from kube_actors.chaos.record import (
 )
 from kube_actors.chaos.report.causes import describe_state, why_not_ready
 from kube_actors.chaos.report.hazards import find_hazards
+from kube_actors.chaos.report.histories import compressed_history, describe_audit
 from kube_actors.chaos.report.phrases import (
     describe_crash,
     describe_reads,
@@ -156,6 +159,8 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         ),
         links=dict(record.links),
         diagnoses=verdict.diagnoses,
+        history=verdict.history,
+        history_file=compressed_history(record.operations),
         record=record,
     )
 
@@ -182,6 +187,8 @@ def _finding(finding: RunFinding, record: Record, verdict: RunVerdict) -> str:
             return str(detail)
         case WrongHistory(model, judgement):
             return linearizability.explain(judgement, model) if judgement else _UNDECIDED
+        case HistoryAudit():
+            return describe_audit(detail)
         case WrongWrites():
             return _wrong_writes(detail)
         case StaleReads(audit, limit_s):
@@ -374,10 +381,16 @@ def _set_up_warnings(plan: Plan, record: Record) -> Iterator[str]:
     )
     kills = (hit for hit in record.hits if hit.fault.name in ("kill", "crash"))
     has_power_cut = any(record.application.zones.keys() & hit.targets for hit in kills)
-    yield from (_note(n) for n in record.notes if has_power_cut or not isinstance(n, SparedVolume))
+    notes = (n for n in record.notes if has_power_cut or not isinstance(n, SparedVolume))
+    yield from (_note(note, plan) for note in notes)
     is_one_read = record.writes and not any(read.replica for read in record.writes.before)
     if plan.client and record.groups and is_one_read:
         yield "read() may reach only one member: add read_member(address) to check each of them"
+    if plan.client and plan.workload and record.groups and not plan.client.takes_address:
+        yield "the clients may all reach one member: connect(address) binds each to a member"
+    if plan.client and not plan.workload:
+        for name in defined_workloads(plan.client.functions):
+            yield f"only write and read are checked: --model {name} uses the file's other functions"
     for name, silence in record.silences.items():
         if silence.answering:
             yield f"{name}: {_silence(silence)}"
@@ -403,7 +416,7 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
     yield from map(_starvation, sorted(verdict.starved, key=lambda each: each.waited_s)[-1:])
 
 
-def _note(note: Note) -> str:
+def _note(note: Note, plan: Plan) -> str:
     match note:
         case Notice(text):
             return text
@@ -420,6 +433,8 @@ def _note(note: Note) -> str:
             text = f"{provisioner} does not run, so the StorageClass {name} gets {volumes}"
             hint = f"; its annotation {SIMULATED_VOLUMES} chooses the kind"
             return text if kind in _REAL_VOLUMES else text + hint
+        case UnreadWorkload(name, rejection) if plan.workload:
+            return f"no client is bound to the pods of {name}: their operations {_why(rejection)}"
         case UnreadWorkload(name, rejection):
             return f"the pods of {name} are not checked one by one: read_member {_why(rejection)}"
         case Misplaced(name):

@@ -22,9 +22,18 @@ from kube_actors.chaos.plan import (
     rollout_steps_left,
     with_members,
 )
-from kube_actors.chaos.record import CheckFails, Hit, Injection, Notice, NotReady, Record, Withheld
+from kube_actors.chaos.record import (
+    CheckFails,
+    Hit,
+    Injection,
+    Notice,
+    NotReady,
+    Record,
+    RequestsFail,
+    Withheld,
+)
 from kube_actors.chaos.run.checks import changed_object
-from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.clients import ReadsLeft, WorkloadClients, Writer
 from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
 from kube_actors.chaos.run.start import ApplicationRun
@@ -41,6 +50,11 @@ from kube_actors.host import is_skipping, skipping_status
 
 _TAIL_S: Final = 1.0
 _LEAD_S, _LAST_WRITES = 3.0, 3
+_CALM_BURSTS: Final = 5
+"""The bursts of overlapping operations in a run without faults."""
+_UNDER_WAY_S: Final = 0.01
+"""A fault begins so long after a burst, and so meets operations that are on their way."""
+_BURST_LAG_S, _BURST_LEAD_S = 0.5, 2.0
 _PROBATION_POLL_S: Final = 5.0
 """Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
 _ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
@@ -77,8 +91,11 @@ class ChaosRun(ApplicationRun):
         self._logs.mark()
         self._start_for_run(partial(self._load.run, self.tasks))
         self._start_for_run(partial(self._timelines.time_api, self, skip_idle=plan.skip_idle))
-        if self._writer:
+        if isinstance(self._writer, Writer):
             self._start_for_run(self._writer.watch)
+        if self._writer and plan.client and not schedule.entries:
+            for _ in range(_CALM_BURSTS):
+                await self._writer.overlap()
         if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
             self._start_for_run(partial(self._timelines.watch_drains, self))
         endless = any(
@@ -120,9 +137,20 @@ class ChaosRun(ApplicationRun):
             await self._await_probation()
         if self._writer:
             self._load.stop()
-            self._add(writes=await self._writer.read_back(plan.read_timeout_s, self._reads_left_s))
+            await self._read_back(self._writer)
         self._load.close_count()
         await self._await_probation()
+
+    async def _read_back(self, writer: Writer | WorkloadClients) -> None:
+        plan = self._plan
+        if isinstance(writer, Writer):
+            self._add(writes=await writer.read_back(plan.read_timeout_s, self._reads_left_s))
+            return
+        if failure := await writer.await_answers(plan.recover_s):
+            member, rejection = failure
+            self._stop_for(RequestsFail(rejection.reason), member, plan.recover_s)
+            await anyio.sleep_forever()
+        await writer.read_back(plan.read_timeout_s, self._reads_left_s)
 
     async def _await_rollouts(self) -> None:
         """Wait until the rollouts end, or make no progress for ``recover_s``, as kubectl does."""
@@ -175,9 +203,24 @@ class ChaosRun(ApplicationRun):
             steps.append(partial(self._survey.measure, writer.burst))
         if self._plan.real_time and entry.fault.name in _CRASHES:
             steps.append(partial(writer.burst, _LAST_WRITES))
+        if self._plan.client:
+            steps.insert(0, partial(writer.overlap, keeps_lock=True))
         for step in steps:
             await self._await_briefly(step)
+        if self._plan.client:
+            self._start_for_run(writer.overlap)
+            await anyio.sleep(_UNDER_WAY_S)
         return self.now_s - began_s
+
+    async def _send_bursts(self, writer: Writer | WorkloadClients, for_s: float | None) -> None:
+        """Send a burst soon after a fault begins, and others before and after its end."""
+        began_s = anyio.current_time()
+        await anyio.sleep(_BURST_LAG_S)
+        self._start_for_run(partial(writer.overlap, keeps_lock=True))
+        for offset_s in (for_s - _BURST_LEAD_S, for_s + _BURST_LAG_S) if for_s else ():
+            if offset_s > _BURST_LAG_S:
+                await anyio.sleep_until(began_s + offset_s)
+                self._start_for_run(writer.overlap)
 
     async def _await_briefly(self, work: Callable[[], Awaitable[None]]) -> None:
         """Work that takes longer goes on, since a write must not be cancelled."""
@@ -198,16 +241,19 @@ class ChaosRun(ApplicationRun):
             if has_members(fault):
                 app = Application.of(self._mirror.objects())
                 fault = with_members(fault, app, self._survey.lately)
-            return super().inject(evolve(entry, fault=fault))
+            handle = super().inject(evolve(entry, fault=fault))
         except (UnknownTarget, UnsupportedFault) as error:
             withheld = Withheld(entry, isinstance(error, UnsupportedFault), str(error))
             self._add(withheld=(*self._record.withheld, withheld))
             raise
+        if self._writer and self._plan.client:
+            self._start_for_run(partial(self._send_bursts, self._writer, entry.for_s))
+        return handle
 
     def outcome(self) -> Record:
         """Collect the observations."""
         cluster, timelines, objects = self.cluster, self._timelines, self._mirror.objects()
-        end_s = self.now_s
+        end_s, writer = self.now_s, self._writer
         origin_s, epoch_s = anyio.current_time() - end_s, cluster.system.clock.now() - end_s
         images = {c["image"] for pod in objects.get("pods", ()) for c in containers_of(pod["spec"])}
         events, rolling = self._events(), rollout_steps_left(objects)
@@ -230,6 +276,7 @@ class ChaosRun(ApplicationRun):
             lost_pods=tuple(self._lost_pods(objects)),
             traffic=self._load.traffic(),
             requests=timelines.requests | self._load.probe_requests(),
+            operations=writer.history(origin_s) if isinstance(writer, WorkloadClients) else None,
             properties=tuple(cluster.properties.results),
             history=cluster.properties.history(),
             has_monitor=bool(cluster.monitor),

@@ -11,7 +11,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.chaos.plan import Application, Experiment, Plan, is_spent
 from kube_actors.chaos.record import Record
-from kube_actors.chaos.run.clients import ReadsLeft
+from kube_actors.chaos.run.clients import ReadsLeft, Writer
 from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.run.timelines import Timelines
 from kube_actors.checkers import WriteAudit
@@ -103,7 +103,8 @@ class SeriesRun(ChaosRun):
     async def resume_writes(self, audit: WriteAudit | None) -> bool:
         """Within ``hand_over``, check that an application whose writes went wrong works again."""
         wrong = (*audit.lost, *audit.duplicated) if audit else ()
-        return await self._writer.resume(wrong) if wrong and self._writer else True
+        writer = self._writer
+        return await writer.resume(wrong) if wrong and isinstance(writer, Writer) else True
 
     def _forget(self, record: Record) -> None:
         """End a run's tasks, and keep only what is true of the next run too."""

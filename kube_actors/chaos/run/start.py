@@ -19,6 +19,7 @@ from kube_actors.chaos.plan import (
     Group,
     Objects,
     Plan,
+    Requests,
     WriteCheck,
     crashing_owned_pod,
     find_groups,
@@ -42,10 +43,12 @@ from kube_actors.chaos.record import (
 )
 from kube_actors.chaos.run.checks import offender
 from kube_actors.chaos.run.clients import (
+    FileClient,
     HttpClient,
-    StoreClient,
+    OperationLog,
+    WorkloadClients,
     Writer,
-    open_file_client,
+    open_copies,
 )
 from kube_actors.chaos.run.containers import Containers
 from kube_actors.chaos.run.dialer import Dialer
@@ -84,7 +87,7 @@ class ApplicationRun(ClusterRun[Record]):
         self._phase: Phase = "start"
         self._notes: list[Note] = []
         self._timelines, self._logs = Timelines(), Logs()
-        self._writer: Writer | None = None
+        self._writer: Writer | WorkloadClients | None = None
         self._placement: Placement | None = None
         cluster = Cluster(**self._cluster_arguments()) if plan.real_time else None
         is_real = cluster and real_nodes(cluster)
@@ -254,31 +257,45 @@ class ApplicationRun(ClusterRun[Record]):
         return left_out, uneven
 
     async def _begin_writes(self, check: WriteCheck) -> None:
-        plan, objects, app = self._plan, self._mirror.objects, self._record.application
-        client: StoreClient
-        if isinstance(check, ClientFile):
-            if not app.workloads:
-                raise ValueError("--client has nothing to talk to: the manifests have no pod")
-            client = await self.tasks.start(
-                open_file_client, check, self.cluster, plan.namespace, objects, self._logs
-            )
-            subject = self._survey.written_to(app)
-            tag = app.workloads[min(app.workloads)].object["metadata"]["uid"][:6]
-        else:
-            target, client = check.write.target, HttpClient(check, self._load)
-            for probe in dict.fromkeys((target, check.read.target)):
-                self._load.route(probe, app, objects())
-            # A UID follows the seed on virtual time, and is new in each real run.
-            service = await self.cluster.client.get("services", target.service, target.namespace)
-            subject, tag = target.service_name, service["metadata"]["uid"][:6]
-        writer = self._writer = Writer(check, client, tag, lambda: self.now_s)
-        writer.subject = subject
-        if plan.requests and not plan.client:
-            self._load.add_writes(plan.requests.write.target, writer.write)
-        if problem := await writer.begin(plan.first_write_timeout_s):
-            self._stop_for(problem, subject, plan.first_write_timeout_s)
+        timeout_s = self._plan.first_write_timeout_s
+        writer = self._writer = await (
+            self._open_client_file(check)
+            if isinstance(check, ClientFile)
+            else self._open_requests(check)
+        )
+        if problem := await writer.begin(timeout_s):
+            self._stop_for(problem, writer.subject, timeout_s)
             await anyio.sleep_forever()
         self._notes += (UnreadWorkload(*each) for each in writer.unread.items())
+
+    async def _open_client_file(self, file: ClientFile) -> Writer | WorkloadClients:
+        plan, objects, app = self._plan, self._mirror.objects, self._record.application
+        if not app.workloads:
+            raise ValueError("--client has nothing to talk to: the manifests have no pod")
+        make_copy = await self.tasks.start(
+            open_copies, file, plan.workload, self.cluster, plan.namespace, self._logs
+        )
+        writer: Writer | WorkloadClients
+        if plan.workload:
+            log = OperationLog(plan.workload, file.functions, self.seed)
+            writer = WorkloadClients(file, log, make_copy, objects, Random(f"{self.seed}/locks"))
+        else:
+            tag = app.workloads[min(app.workloads)].object["metadata"]["uid"][:6]
+            writer = Writer(file, FileClient(make_copy, objects), tag, lambda: self.now_s)
+        writer.subject = self._survey.written_to(app)
+        return writer
+
+    async def _open_requests(self, requests: Requests) -> Writer:
+        target = requests.write.target
+        for probe in dict.fromkeys((target, requests.read.target)):
+            self._load.route(probe, self._record.application, self._mirror.objects())
+        # A UID follows the seed on virtual time, and is new in each real run.
+        service = await self.cluster.client.get("services", target.service, target.namespace)
+        tag = service["metadata"]["uid"][:6]
+        writer = Writer(requests, HttpClient(requests, self._load), tag, lambda: self.now_s)
+        writer.subject = target.service_name
+        self._load.add_writes(target, writer.write)
+        return writer
 
     async def _prepare_faults(self) -> None:
         """Find the groups of pods and their primaries. The run's clock starts again after this."""
@@ -293,9 +310,9 @@ class ApplicationRun(ClusterRun[Record]):
         if groups() or (writer and self._plan.real_time):
             await survey.measure(writer.burst if writer else None)
         self._add(groups=groups(), links=find_links(app, survey.ever, self._record.links))
-        if writer:
-            if self._plan.client and not self._load.has_targets:
-                writer.subject = survey.written_to(app)
+        if writer and self._plan.client and not self._load.has_targets:
+            writer.subject = survey.written_to(app)
+        if isinstance(writer, Writer):
             writer.restart_clock()
 
     def _stop_for(self, problem: Problem, obj: str, waited_s: float | None = None) -> None:

@@ -1,7 +1,20 @@
-"""The clients that write unique values and read them back: HTTP requests, or a user's file."""
+"""The clients whose data is checked: HTTP requests, or the functions of a user's file."""
 
-from kube_actors.chaos.run.clients.file_client import BrokenClient, open_file_client
+from kube_actors.chaos.run.clients.copies import BrokenClient, open_copies
+from kube_actors.chaos.run.clients.file_client import FileClient
 from kube_actors.chaos.run.clients.http_client import HttpClient
+from kube_actors.chaos.run.clients.operation_log import OperationLog
+from kube_actors.chaos.run.clients.workload_clients import WorkloadClients
 from kube_actors.chaos.run.clients.writer import ReadsLeft, StoreClient, Writer
 
-__all__ = ["BrokenClient", "HttpClient", "ReadsLeft", "StoreClient", "Writer", "open_file_client"]
+__all__ = [
+    "BrokenClient",
+    "FileClient",
+    "HttpClient",
+    "OperationLog",
+    "ReadsLeft",
+    "StoreClient",
+    "WorkloadClients",
+    "Writer",
+    "open_copies",
+]

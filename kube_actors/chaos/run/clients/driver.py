@@ -1,7 +1,7 @@
-"""Runs one copy of a user's client file, in the user's Python: ``driver.py FILE SETTINGS``.
+"""Runs one copy of a user's client file, in the user's Python: ``driver.py FILE INTERFACE``.
 
-It imports nothing of this project. Each line of standard input is a call, ``[function, argument,
-reload]``, and gets one line of JSON in reply. What the file prints goes to standard error.
+It imports nothing of this project. Each line of standard input is a call, ``[function, arguments,
+reload, address]``, and gets one line of JSON in reply. What the file prints goes to standard error.
 At SIGUSR1, it replies with the stack of a call that hangs.
 """
 
@@ -20,12 +20,15 @@ import os
 import signal
 import traceback
 from collections.abc import AsyncIterable, Iterable
+from decimal import Decimal
 from itertools import dropwhile
+from numbers import Integral
 from types import FrameType, ModuleType
 from typing import Any
 
 _BUGS = (NameError, ImportError, SyntaxError)
 """No fault makes the file's own code raise these."""
+_COUNTS = ("no argument", "one argument", "two arguments", "three arguments")
 
 
 class Misuse(Exception):
@@ -35,8 +38,12 @@ class Misuse(Exception):
 class Copy:
     """The loaded file and its event loop. A failure drops both, with their connections."""
 
-    def __init__(self, path: str, settings: dict[str, object]) -> None:
+    def __init__(
+        self, path: str, settings: dict[str, object], signatures: list[str], is_set: bool
+    ) -> None:
         self._path, self._settings = path, settings
+        self._signatures, self._is_set = signatures, is_set
+        self._address = ""
         self._module: ModuleType | None = None
         self._loop = asyncio.new_event_loop()
 
@@ -48,15 +55,20 @@ class Copy:
         self._loop.run_until_complete(ready.wait())
         self._loop.remove_reader(descriptor)
 
-    def answer(self, name: str, argument: str | None, reload: bool) -> dict[str, Any]:
-        """Call one of the file's functions, and return the reply."""
+    def answer(self, name: str, arguments: list[Any], reload: bool, address: str) -> dict[str, Any]:
+        """Call one of the file's functions, connected to ``address``, and return the reply."""
         try:
-            if reload:
+            if reload or address != self._address:
                 self._drop()
+            self._address = address
             module = self._module or self._load()
             if not hasattr(module, name):
                 return {"missing": True}
-            result = self._call(module, name, *() if argument is None else (argument,))
+            if name == "transact":
+                arguments = [list(map(tuple, arguments[0]))]
+            result = self._call(module, name, *arguments)
+            if not self._is_set:
+                return _reply_with(result)
             return {"values": self._values(name, result)} if name.startswith("read") else {}
         except BaseException as error:
             reply = self._describe(error)
@@ -69,13 +81,14 @@ class Copy:
         module.__file__ = self._path
         with open(self._path, "rb") as file:
             exec(compile(file.read(), self._path, "exec"), vars(module))
-        for name, example in (("write", "write(value)"), ("read", "read()")):
-            if not callable(getattr(module, name, None)):
-                raise Misuse(f"it must define the function {example}")
+        for signature in self._signatures:
+            if not callable(getattr(module, signature.partition("(")[0], None)):
+                others = ", or those of another workload" if self._is_set else ""
+                raise Misuse(f"it must define the function {signature}{others}")
         for name, value in self._settings.items():
             if getattr(module, name, None) != value:
                 raise Misuse(f'set {name} once, by a line of this file such as {name} = "30s"')
-        self._call(module, "connect")
+        self._call(module, "connect", *[self._address] if self._address else [])
         return module
 
     def _is_own(self, name: str | None) -> bool:
@@ -85,7 +98,7 @@ class Copy:
         places = (getattr(module, "__file__", None), *getattr(module, "__path__", ()))
         return top == "__client__" or beside in places or f"{beside}.py" in places
 
-    def _call(self, module: ModuleType, name: str, *arguments: str) -> Any:
+    def _call(self, module: ModuleType, name: str, *arguments: Any) -> Any:
         function: Any = getattr(module, name, None)
         # Libraries have these names too.
         if name in ("connect", "setup") and not self._is_own(getattr(function, "__module__", "")):
@@ -94,13 +107,14 @@ class Copy:
             try:
                 inspect.signature(function).bind(*arguments)
             except TypeError:
-                count = "one argument" if arguments else "no argument"
-                raise Misuse(f"{name}() must take {count}") from None
+                raise Misuse(f"{name}() must take {_COUNTS[len(arguments)]}") from None
         result = function(*arguments)
         while inspect.isawaitable(result):
             result = self._loop.run_until_complete(result)
         is_lazy = inspect.isgenerator(result) or inspect.isasyncgen(result)
-        if is_lazy and not name.startswith("read"):
+        if inspect.isgenerator(result) and name == "transact":
+            return list(result)
+        if is_lazy and not (self._is_set and name.startswith("read")):
             raise Misuse(f"{name}() is a generator, so calling it does nothing: remove its yield")
         return result
 
@@ -155,7 +169,33 @@ class Copy:
         gc.collect()
 
 
-def main(path: str, settings: str) -> None:
+def _plain(value: Any) -> Any:
+    """Return a result as JSON can carry it. Raises TypeError if it has no value to compare."""
+    if value is None or isinstance(value, (bool, float, str)):
+        return value
+    if isinstance(value, Integral) or (isinstance(value, Decimal) and value == int(value)):
+        return int(value)
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return str(value, "latin-1")
+    if isinstance(value, dict):
+        return {str(_plain(key)): _plain(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_plain, value))
+    # UUIDs and times are compared by their text. A cursor or a response is no value.
+    kind: Any = type(value)
+    if kind.__str__ is object.__str__ or kind.__eq__ is object.__eq__:
+        raise TypeError
+    return str(value)
+
+
+def _reply_with(result: Any) -> dict[str, Any]:
+    try:
+        return {"result": _plain(result)}
+    except (TypeError, ValueError, ArithmeticError, RecursionError):
+        return {"opaque": f"{result!r:.200}"}
+
+
+def main(path: str, interface: str) -> None:
     """Answer calls until standard input ends."""
     calls, replies = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -163,7 +203,7 @@ def main(path: str, settings: str) -> None:
     sys.stdout = sys.stderr = open(2, "w", 1, "utf-8", "backslashreplace")  # noqa: SIM115
     sys.argv = [path]
     sys.path.insert(0, os.path.dirname(path))
-    copy = Copy(path, json.loads(settings))
+    copy = Copy(path, *json.loads(interface))
 
     def reply(message: dict[str, Any]) -> None:
         replies.write(json.dumps(message).encode() + b"\n")

@@ -33,6 +33,8 @@ class HttpClient:
         is_acknowledged = exchange.status in self._requests.acknowledgements
         return None if is_acknowledged else _rejection(exchange, reason)
 
+    write_now = write
+
     def replicas(self) -> list[str]:
         """Return the ready pods of the read's Service."""
         return [each.pod for each in self._load.replicas(self._requests.read.target)] or [""]

@@ -8,22 +8,32 @@ from typing import Final, Protocol, TypeVar, cast
 import anyio
 
 from kube_actors.chaos.plan import WriteCheck
-from kube_actors.chaos.record import NoFirstResponse, Read, Rejection, WriteHistory
+from kube_actors.chaos.record import (
+    NoFirstResponse,
+    OperationHistory,
+    Read,
+    Rejection,
+    WriteHistory,
+)
 from kube_actors.checkers import Write
 
 T = TypeVar("T")
-ReadsLeft = Callable[[WriteCheck, WriteHistory], float]
+ReadsLeft = Callable[[WriteCheck, WriteHistory | OperationHistory], float]
 """Returns for how many more seconds the final reads must go on."""
 
 WRITE_S: Final = 10.0
 """Longer than the load waits, because a late acknowledgement is a promise too."""
 READ_S: Final = 30.0
-_POLL_S: Final = 5.0
+WRITERS: Final = 5
+"""How many writes of the load may be on their way, and how many of a burst are."""
+POLL_S: Final = 5.0
 _READING_SHARE: Final = 0.05
 """Reads during the faults take no more of the time, since a long one holds the clock."""
-_LAG_S: Final = 30.0
+LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
+_OVERLAPPING_WRITES: Final = 4
+"""The writes that each of the ``WRITERS`` makes in a burst."""
 _RECENT_WRITES: Final = 3
 _EARLIER_WRITES: Final = 20
 """If each costs a request, so many of the oldest, newest and other earlier writes are checked."""
@@ -46,6 +56,9 @@ class StoreClient(Protocol):
 
     async def write(self, value: str) -> Rejection | None:
         """Write a value once."""
+
+    async def write_now(self, value: str) -> Rejection | None:
+        """Write a value once, without waiting for other writes."""
 
     def replicas(self) -> list[str]:
         """Return the pods to read from at the end; "" stands for an ordinary read."""
@@ -75,6 +88,7 @@ class Writer:
         self._earlier = self._largest_earlier_read = 0
         self._acknowledged_s: dict[str, float] = {}
         self._pending: list[anyio.Event] = []
+        self._overlapping, self._is_reading_back = 0, False
         self._before: tuple[Read, ...] = ()
         self._during: list[Read] = []
         self._watching = anyio.CancelScope()
@@ -87,13 +101,13 @@ class Writer:
         rejection = await self._write()
         return rejection.reason if rejection else ""
 
-    async def _write(self) -> Rejection | None:
+    async def _write(self, *, is_urgent: bool = False) -> Rejection | None:
         self._count += 1
         value = f"{self._prefix}{self._count:08d}"
         self._writes[value] = Write(value, self._now_s(), False)
         self._pending.append(ended := anyio.Event())
         try:
-            rejection = await self._client.write(value)
+            rejection = await (self._client.write_now if is_urgent else self._client.write)(value)
         finally:
             self._pending.remove(ended)
             ended.set()
@@ -138,6 +152,22 @@ class Writer:
             if await self._write():
                 return
 
+    async def overlap(self, *, keeps_lock: bool = False) -> None:
+        """Let several writers write at the same time, each until a write fails."""
+
+        async def write_some() -> None:
+            try:
+                for _ in range(_OVERLAPPING_WRITES):
+                    if self._is_reading_back or await self._write(is_urgent=True):
+                        return
+            finally:
+                self._overlapping -= 1
+
+        async with anyio.create_task_group() as tasks:
+            while self._overlapping < WRITERS:
+                self._overlapping += 1
+                tasks.start_soon(write_some)
+
     def restart_clock(self) -> None:
         """Note that the run's clock starts again now."""
         origin_s = self._now_s()
@@ -165,7 +195,7 @@ class Writer:
 
     async def _await_replicas(self) -> None:
         """Give each replica time to serve a read, so that one that only lags is no standby."""
-        deadline_s, value = anyio.current_time() + _LAG_S, next(reversed(self._writes))
+        deadline_s, value = anyio.current_time() + LAG_S, next(reversed(self._writes))
         while True:
             self.unread = await self._client.find_replicas()
             answered = {read.replica for read in self._before if read.counts is not None}
@@ -176,12 +206,12 @@ class Writer:
             is_whole = not self.unread and answered.issuperset(self._client.replicas())
             if is_whole or anyio.current_time() >= deadline_s:
                 return
-            await anyio.sleep(_POLL_S)
+            await anyio.sleep(POLL_S)
 
     async def watch(self) -> None:
         """Read from one replica after the other, until ``read_back``."""
         with anyio.CancelScope() as self._watching:
-            pause_s, missing = _POLL_S, dict[str, list[str]]()
+            pause_s, missing = POLL_S, dict[str, list[str]]()
             while True:
                 await anyio.sleep(pause_s)
                 replicas, recent = self._client.replicas(), list(self._writes)[-_RECENT_WRITES:]
@@ -196,10 +226,11 @@ class Writer:
                     lacked = self._acknowledged_s.keys() - dict(read.counts).keys()
                     missing[replica] = [v for v in asked if v in lacked][:_RECENT_WRITES]
                 took_s = 0 if read.counts is None else read.ended_s - read.began_s
-                pause_s = min(max(_POLL_S, took_s / _READING_SHARE), READ_S)
+                pause_s = min(max(POLL_S, took_s / _READING_SHARE), READ_S)
 
     async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> WriteHistory:
         """Read from every replica in rounds, until ``reads_left_s`` or the time is up."""
+        self._is_reading_back = True
         async with self._reading:
             self._watching.cancel()
         while self._pending:
@@ -219,11 +250,11 @@ class Writer:
                 return history
             # With a read of one value, each round costs one request for each write.
             longer_s = 0 if self._client.reads_all else min(left_s, check.settle_s / 4)
-            await anyio.sleep(max(_POLL_S, longer_s))
+            await anyio.sleep(max(POLL_S, longer_s))
 
     def carry_over(self) -> None:
         """Begin the history of the next run, in which this one's writes are checked again."""
-        kept = list(self._writes.items())
+        kept, self._is_reading_back = list(self._writes.items()), False
         if not self._client.reads_all:
             kept = _sample([pair for pair in kept if pair[1].acknowledged], _EARLIER_WRITES)
         self._writes = dict(kept)
@@ -238,7 +269,7 @@ class Writer:
         """
         for write in wrong:
             self._writes.pop(write.value, None)
-        self._earlier, deadline_s = len(self._writes), anyio.current_time() + _LAG_S
+        self._earlier, deadline_s = len(self._writes), anyio.current_time() + LAG_S
         if await _retried(self._write, deadline_s):
             return False
         value, needed = (

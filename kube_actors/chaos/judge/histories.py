@@ -1,0 +1,210 @@
+"""Judges the operations of a client file's workload, and the history that pods write."""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.exemptions import (
+    DUPLICATE_DELIVERY,
+    UNANSWERED_DEQUEUE,
+    UNDECIDED_HISTORY,
+)
+from kube_actors.chaos.judge.findings import (
+    HistoryAudit,
+    Observations,
+    RunFinding,
+    WrongHistory,
+)
+from kube_actors.chaos.plan import Plan, checker_class, is_class
+from kube_actors.chaos.record import Operation, OperationHistory, Record
+from kube_actors.checkers import consistency, linearizability
+from kube_actors.checkers.consistency import Anomaly, Call
+from kube_actors.checkers.linearizability import MODELS, HistoryError, Verdict
+from kube_actors.consensus import LabError
+from kube_actors.workloads import Mix, Undecided, run_checker
+
+INVALID_HISTORY: Final = "consistency"
+UNKNOWN_HISTORY: Final = "unchecked-history"
+_SUCCESSES_MIN: Final = 20
+_SUCCESS_SHARE_MIN: Final = 0.02
+_OVERLAPS_MIN: Final = 10
+_TOO_HARD: Final = "the checker could not decide: too many operations have an unknown outcome"
+
+
+def calls_of(history: OperationHistory) -> list[Call]:
+    """Return the operations as a checker takes them, those of earlier runs first."""
+
+    def call(each: Operation, when: str) -> Call:
+        member = f" at {each.member.rpartition('/')[2]}" if each.member else ""
+        return Call(
+            each.client,
+            each.function,
+            _frozen(each.value),
+            each.key,
+            each.invoked,
+            f"{when}, client {each.client}{member}",
+            each.outcome,
+            _frozen(each.result),
+            each.returned or math.inf,
+            each.final,
+            each.began_s,
+            each.ended_s,
+        )
+
+    return [
+        *(call(each, "in an earlier run") for each in history.earlier),
+        *(call(each, f"{each.began_s:.3f} s") for each in history.operations),
+    ]
+
+
+def _frozen(value: Any) -> Any:
+    """Make each list a tuple, as it was before its record was saved."""
+    return tuple(map(_frozen, value)) if isinstance(value, list | tuple) else value
+
+
+def _find_anomaly(model: str, calls: Sequence[Call]) -> Anomaly | None:
+    """Run a model's checker. Raises Undecided, or ValueError if a user's checker fails."""
+    try:
+        return run_checker(checker_class(model)(Mix()), calls)
+    except Undecided:
+        raise
+    except (LabError, HistoryError) as error:
+        raise ValueError(f"--model {model}: {error}") from None
+
+
+def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
+    """Return for how much longer the final reads must be repeated; 0 if they have a result."""
+    final = [each for each in history.operations if each.final]
+    if not any(each.outcome == "ok" for each in final):
+        return math.inf
+    calls = calls_of(history)
+    is_drained = history.model != "queue" or consistency.audit_queue(calls).is_drained
+    with suppress(Undecided):
+        if not is_drained or _find_anomaly(history.model, calls):
+            reads = {each.function for each in final}
+            updates = (each for each in history.operations if each.function not in reads)
+            since_s = max((each.ended_s for each in updates), default=final[0].began_s)
+            return max(since_s + settle_s - final[0].began_s, 0)
+    return 0
+
+
+def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]:
+    """Return what the checker says of a workload's history. Unknown is a finding too."""
+    history = record.operations
+    if history is None or not history.operations:
+        return None, []
+    calls, outcomes = calls_of(history), Counter(each.outcome for each in history.operations)
+    overlapping = _count_overlapping(history.operations)
+    anomaly, doubt = None, _doubt(history, overlapping)
+    try:
+        anomaly = _find_anomaly(history.model, calls)
+    except Undecided:
+        doubt = _TOO_HARD
+    found: Observations = []
+    duplicates = 0
+    if history.model == "queue":
+        queue = consistency.audit_queue(calls)
+        duplicates = len(queue.duplicated)
+        found += [Exempted(DUPLICATE_DELIVERY, history.subject)] if duplicates else []
+        found += [Exempted(UNANSWERED_DEQUEUE, history.subject)] if queue.excused else []
+        if not queue.is_drained:
+            doubt = doubt or "the final dequeues never found the queue empty"
+    counts = outcomes["ok"], outcomes["fail"], outcomes["info"], overlapping
+    audit = HistoryAudit(history.model, *counts, anomaly, "" if anomaly else doubt, duplicates)
+    if anomaly:
+        time_s = max((call.ended_s for call in anomaly.calls), default=record.end_s)
+        found.insert(0, RunFinding(INVALID_HISTORY, history.subject, max(time_s, 0), audit))
+    elif doubt and not record.stop:
+        found.insert(0, RunFinding(UNKNOWN_HISTORY, history.subject, record.end_s, audit))
+    return audit, found
+
+
+def _doubt(history: OperationHistory, overlapping: int) -> str:
+    """Return why a history without an anomaly proves nothing, or ""."""
+    operations = history.operations
+    successes = Counter(each.function for each in operations if each.outcome == "ok")
+    if missing := [name for name in history.functions if not successes[name]]:
+        return f"no {missing[0]} succeeded"
+    if successes.total() < max(_SUCCESSES_MIN, _SUCCESS_SHARE_MIN * len(operations)):
+        return f"only {successes.total():,} of {len(operations):,} operations succeeded"
+    if overlapping < _OVERLAPS_MIN:
+        return f"only {overlapping} of {len(operations):,} operations overlapped with another"
+    if "txn" in history.functions:
+        steps = [step for each in operations if each.outcome == "ok" for step in each.result]
+        if not any(step[0] == "r" and step[2] for step in steps):
+            return "no transaction read an element"
+    if "read" in history.functions and not any(
+        each.function == "read" and each.result is not None for each in operations
+    ):
+        return "no read returned a value"
+    return ""
+
+
+def _count_overlapping(operations: Iterable[Operation]) -> int:
+    """Count the answered operations that began while another on the same key was running."""
+    running_until: dict[object, int] = {}
+    overlapping = 0
+    for each in operations:
+        if each.outcome == "info":
+            continue
+        keys = {step[1] for step in each.value} if each.function == "txn" else {each.key}
+        overlapping += any(running_until.get(key, 0) > each.invoked for key in keys)
+        running_until |= {key: max(running_until.get(key, 0), each.returned) for key in keys}
+    return overlapping
+
+
+def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
+    """Return the name of the check if the pods' history could be judged, and what was wrong.
+
+    Raises:
+        ValueError: The history does not fit the model, or there is none for ``--model``.
+    """
+    name = "" if plan.workload else plan.model
+    if not record.history:
+        if name and not record.stop:
+            problem = "--model has nothing to check: no pod wrote to $KUBE_ACTORS_HISTORY"
+            if plan.client:
+                problem += f", and the client file lacks the functions of {name}"
+            raise ValueError(problem)
+        return "", []
+    if name and name not in MODELS:
+        return _judge_calls_of_pods(name, record)
+    events = linearizability.read_history(record.history)
+    for model in [MODELS[name]] if name else MODELS.values():
+        with suppress(*() if name else (HistoryError,)):
+            operations = linearizability.operations(events, model)
+            break
+    else:
+        raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
+    judgement = linearizability.check_operations(operations, model)
+    is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
+    if not (is_judged or name):
+        return "", [Exempted(UNDECIDED_HISTORY, model.name)]
+    check = f"linearizability ({model.name})" if is_judged else ""
+    if is_judged and judgement.verdict is Verdict.LINEARIZABLE:
+        return check, []
+    detail = WrongHistory(model, judgement if is_judged else None)
+    return check, [RunFinding("linearizability", model.name, record.end_s, detail)]
+
+
+def _judge_calls_of_pods(model: str, record: Record) -> tuple[str, Observations]:
+    """Judge the pods' history by a model that is no sequential specification."""
+    has_transactions = model.startswith("list-append") or is_class(model)
+    events = linearizability.read_history(record.history, transactions=has_transactions)
+    calls = consistency.pair_events(events)
+    outcomes = Counter(call.outcome for call in calls)
+    anomaly, doubt = None, "" if outcomes["ok"] else "no operation succeeded"
+    try:
+        anomaly = _find_anomaly(model, calls)
+    except Undecided:
+        doubt = _TOO_HARD
+    check = f"{INVALID_HISTORY} ({model})" if anomaly or not doubt else ""
+    if not (anomaly or doubt):
+        return check, []
+    counts = outcomes["ok"], outcomes["fail"], outcomes["info"], 0
+    audit = HistoryAudit(model, *counts, anomaly, "" if anomaly else doubt)
+    invariant = INVALID_HISTORY if anomaly else UNKNOWN_HISTORY
+    return check, [RunFinding(invariant, "the pods' history", record.end_s, audit)]

@@ -1,0 +1,112 @@
+"""Which workload the functions of a client file and ``--model`` choose."""
+
+from collections.abc import Collection, Iterator
+from functools import cache
+from typing import Final
+
+from kube_actors.checkers.consistency import LEVELS
+from kube_actors.consensus import LabError
+from kube_actors.workloads import WORKLOADS, Workload, load_class
+
+SET_SIGNATURES: Final = ("write(value)", "read()")
+SIGNATURES: Final = {
+    "register": ("get(key)", "put(key, value)"),
+    "list-append": ("transact(steps)",),
+    "lock": ("acquire(key, token)", "release(key, token)"),
+    "queue": ("enqueue(value)", "dequeue()"),
+    "unique-ids": ("generate()",),
+}
+"""The functions that a client file must define for each workload."""
+_SYNONYMS: Final = {"cas-register": "register"}
+"""The name that ``sim check`` has for the same model."""
+CLIENT_MODELS: Final = (*SIGNATURES, *_SYNONYMS, *(f"list-append/{level}" for level in LEVELS))
+
+
+def is_class(model: str) -> bool:
+    """Check whether a model is a user's own, written as ``file.py:Class``."""
+    return ":" in model
+
+
+def defined_workloads(functions: Collection[str]) -> list[str]:
+    """Return the workloads of which a file defines every function."""
+    return [name for name in SIGNATURES if not _missing(SIGNATURES[name], functions)]
+
+
+def choose_workload(functions: Collection[str], model: str) -> str:
+    """Return the workload to run, as ``--model`` names it; "" for ``write`` and ``read``.
+
+    A file with those two may have helpers with any other names, so only ``model`` chooses another
+    workload then. A ``model`` that such a file cannot serve is one for the pods' history.
+
+    Raises:
+        ValueError: The functions fit no workload or several, or not the model.
+    """
+    if is_class(model):
+        return model
+    model, defined = _SYNONYMS.get(model, model), defined_workloads(functions)
+    family = model.partition("/")[0]
+    if family in defined:
+        return model
+    if not _missing(SET_SIGNATURES, functions):
+        return ""
+    if family in SIGNATURES:
+        missing = " and ".join(_missing(SIGNATURES[family], functions))
+        raise ValueError(f"for --model {model}, it must define {missing}")
+    if model and defined:
+        raise ValueError(f"its functions are for --model {' or '.join(defined)}, not {model}")
+    if len(defined) > 1:
+        raise ValueError(f"it has several workloads: choose with --model {' or '.join(defined)}")
+    # The functions of a set may come from a library, and are looked for when the file is loaded.
+    if not defined and {"write", "read"}.isdisjoint(functions):
+        for text in _incomplete(functions):
+            raise ValueError(text)
+    return next(iter(defined), "")
+
+
+def _name(signature: str) -> str:
+    return signature.partition("(")[0]
+
+
+def _missing(signatures: Collection[str], functions: Collection[str]) -> list[str]:
+    return [each for each in signatures if _name(each) not in functions]
+
+
+def _incomplete(functions: Collection[str]) -> Iterator[str]:
+    for signatures in SIGNATURES.values():
+        missing = _missing(signatures, functions)
+        if present := [each for each in signatures if each not in missing]:
+            yield f"it defines {present[0]}, so it must define {missing[0]} too"
+
+
+@cache
+def _user_class(source: str) -> type[Workload]:
+    try:
+        found = load_class(source)
+    except LabError as error:
+        raise ValueError(f"--model: {error}") from None
+    if not (isinstance(found, type) and issubclass(found, Workload)):
+        raise ValueError(f"--model: {source} is not a subclass of kube_actors.lab.Workload")
+    if found.check is Workload.check:
+        raise ValueError(f"--model: {source} must define check")
+    return found
+
+
+def checker_class(model: str) -> type[Workload]:
+    """Return the class whose ``check`` judges the history of a workload. Raises ValueError."""
+    return _user_class(model) if is_class(model) else WORKLOADS[model]
+
+
+def generator_class(model: str, functions: Collection[str]) -> type[Workload]:
+    """Return the class that generates the operations. Raises ValueError.
+
+    For a user's class without ``generate``, the functions of the client file choose it.
+    """
+    found = checker_class(model)
+    if found.generate is not Workload.generate:
+        return found
+    if len(defined := defined_workloads(functions)) != 1:
+        raise ValueError(
+            f"--model: {model} must define generate, unless the client file has the functions of "
+            f"exactly one of {', '.join(SIGNATURES)}"
+        )
+    return WORKLOADS[defined[0]]

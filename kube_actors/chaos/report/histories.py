@@ -1,0 +1,49 @@
+"""Puts what a checker said of a history into words. Pure."""
+
+import zlib
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube_actors.chaos.judge import HistoryAudit, calls_of
+from kube_actors.chaos.record import OperationHistory
+from kube_actors.checkers.consistency import Anomaly, write_history
+
+_LONG_HOLD_S: Final = 1.0
+
+
+def describe_audit(audit: HistoryAudit) -> str:
+    """Return the anomaly of a history, or why the history proves nothing."""
+    if (anomaly := audit.anomaly) is None:
+        return f"the history is neither valid nor invalid for {audit.model}: {audit.doubt}"
+    text = f"{anomaly.name}, which {audit.model} forbids: {anomaly.text}"
+    if anomaly.name in ("linearizability", "mutual-exclusion") or anomaly.name in audit.model:
+        text = f"{anomaly.name}: {anomaly.text}"
+    return "\n".join((text, *_advice(anomaly)))
+
+
+def _advice(anomaly: Anomaly) -> Iterator[str]:
+    grants = [call.ended_s for call in anomaly.calls if call.function == "acquire"]
+    held_s = max(grants, default=0) - min(grants, default=0)
+    if anomaly.name == "mutual-exclusion" and held_s >= _LONG_HOLD_S:
+        yield (
+            f"The first holder had kept the lock for {held_s:.0f} s. A lock that expires, or ends "
+            "with its session, does not exclude a holder that is slow."
+        )
+
+
+def summarize_operations(audits: Sequence[HistoryAudit]) -> str:
+    """Return one line with the totals of some runs' operations."""
+    text = (
+        f"operations ({audits[0].model}): {sum(audit.ok for audit in audits):,} succeeded, "
+        f"{sum(audit.failed for audit in audits):,} had no effect and "
+        f"{sum(audit.unknown for audit in audits):,} an unknown outcome; "
+        f"{sum(audit.overlapping for audit in audits):,} overlapped with another on its key"
+    )
+    if duplicates := sum(audit.duplicates for audit in audits):
+        text += f"; {duplicates:,} of the elements were delivered more than once"
+    return text
+
+
+def compressed_history(history: OperationHistory | None) -> bytes:
+    """Return a history as Jepsen's EDN, in a form that is small enough to keep for each run."""
+    return zlib.compress(write_history(calls_of(history)).encode()) if history else b""

@@ -1,0 +1,176 @@
+"""Copies of the user's client file, in processes outside every node."""
+
+import json
+import os
+import signal
+import tempfile
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import anyio
+from anyio.abc import Process, TaskGroup, TaskStatus
+from anyio.streams.buffered import BufferedByteReceiveStream
+
+from kube_actors.chaos.plan import (
+    SET_SIGNATURES,
+    SIGNATURES,
+    ClientFile,
+)
+from kube_actors.chaos.record import TIMED_OUT, Rejection
+from kube_actors.chaos.run.logs import Logs
+from kube_actors.cluster import Cluster
+from kube_actors.host import resolver_files
+
+START_S: Final = 60.0
+"""The time of a copy's first call, which imports the user's libraries."""
+_STACK_S: Final = 1.0
+_REPLY_BYTES_MAX: Final = 64 << 20
+_EXCERPT_CHARACTERS: Final = 200
+_DRIVER: Final = str(Path(__file__).with_name("driver.py"))
+
+
+class BrokenClient(ValueError):
+    """The user's client file is wrong, whatever the application does."""
+
+
+class Copy:
+    """One process with the file. It is replaced when a call hangs, since that may yet go on."""
+
+    def __init__(
+        self,
+        name: str,
+        file: ClientFile,
+        prefix: Sequence[str],
+        tasks: TaskGroup,
+        logs: Logs,
+        workload: str = "",
+    ) -> None:
+        self._name, self._file, self._tasks, self._logs = name, file, tasks, logs
+        self._command = [*prefix, file.interpreter, "-B", _DRIVER, str(file.path)]
+        signatures = SIGNATURES.get(workload.partition("/")[0], ()) if workload else SET_SIGNATURES
+        self._command.append(json.dumps([file.settings, signatures, not workload]))
+        self._process: Process | None = None
+        self._has_started = False
+
+    async def call(
+        self,
+        function: str,
+        arguments: Sequence[Any],
+        timeout_s: float,
+        *,
+        reload: bool = False,
+        address: str = "",
+    ) -> dict[str, Any] | Rejection:
+        """Call a function of the file, and return the driver's reply. Raises BrokenClient.
+
+        The file is loaded again for another ``address``, which its ``connect`` gets.
+        """
+        request = json.dumps([function, arguments, reload, address], default=list)
+        process = self._process or await self._tasks.start(self._run)
+        assert process.stdin is not None
+        timeout_s = timeout_s if self._has_started else START_S
+        try:
+            with anyio.move_on_after(timeout_s):
+                await process.stdin.send(request.encode() + b"\n")
+                line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
+                self._has_started = True
+                return self._outcome(json.loads(line))
+            late = f"{function}() had not returned after {timeout_s:g} s"
+            reply = Rejection(TIMED_OUT, late, await self._stack(process))
+        except anyio.DelimiterNotFound:
+            raise BrokenClient(f"{self._file.path}: it read more than 64 MiB") from None
+        except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.ClosedResourceError):
+            await self._ended.wait()
+            last = " | ".join(self._logs.last_lines(self._name))
+            reply = Rejection(f"ended the client with code {process.returncode}", last)
+        await self.end()
+        return reply
+
+    async def end(self) -> None:
+        """Kill the process, so that the next call has a new one."""
+        if self._process:
+            self._scope.cancel()
+            await self._ended.wait()
+
+    async def _stack(self, process: Process) -> str:
+        with anyio.move_on_after(_STACK_S), suppress(ProcessLookupError, ValueError):
+            process.send_signal(signal.SIGUSR1)
+            line = await self._replies.receive_until(b"\n", _REPLY_BYTES_MAX)
+            if stack := json.loads(line).get("stack"):
+                return f"It was waiting here:\n{stack}"
+        return ""
+
+    def _outcome(self, reply: dict[str, Any]) -> dict[str, Any] | Rejection:
+        if "broken" in reply:
+            advice = f"\nInstall it for {self._file.interpreter}, or name another Python in a "
+            advice += "first line such as #!/path/to/.venv/bin/python"
+            separator = "\n" if "\n" in reply["broken"] else " "
+            text = f"{separator}{reply['broken']}{advice * reply.get('module', False)}"
+            raise BrokenClient(f"the client {self._file.path} is broken:{text}")
+        if "error" not in reply:
+            return reply
+        message = " ".join(reply["message"].split())[:_EXCERPT_CHARACTERS]
+        self._logs.add(self._name, self._name, f"{reply['error']}: {message}")
+        return Rejection(f"raised {reply['error']}", message, reply["traceback"])
+
+    async def _run(self, task_status: TaskStatus[Process]) -> None:
+        # The machine's proxies cannot be reached from the cluster's network.
+        env = {key: text for key, text in os.environ.items() if not key.lower().endswith("_proxy")}
+        process = await anyio.open_process(self._command, env=env, start_new_session=True)
+        assert process.stdout is not None
+        assert process.stderr is not None
+        self._process, self._ended = process, anyio.Event()
+        self._replies = BufferedByteReceiveStream(process.stdout)
+        try:
+            with anyio.CancelScope() as self._scope:
+                task_status.started(process)
+                await self._logs.follow(self._name, self._name, process.stderr)
+        finally:
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
+            with anyio.CancelScope(shield=True):
+                await process.aclose()
+            self._process = None
+            self._ended.set()
+
+
+MakeCopy = Callable[[str], Copy]
+"""Returns a new copy with a name for its log."""
+
+
+async def open_copies(
+    file: ClientFile,
+    workload: str,
+    cluster: Cluster,
+    namespace: str,
+    logs: Logs,
+    task_status: TaskStatus[MakeCopy],
+) -> None:
+    """Offer copies that have the cluster's DNS and Services, and keep them until cancelled.
+
+    Raises:
+        ValueError: The cluster's network cannot have such a client.
+    """
+    from kube_actors.node.runtimes.process import covering_prefix
+
+    wiring = cluster.wiring
+    if not wiring.name_servers:
+        raise ValueError(
+            "--client needs the cluster's DNS, and so real pods with --pod-network namespaces"
+        )
+    with tempfile.TemporaryDirectory(prefix="kube-actors-client-") as directory:
+        covers = _write_resolver_files(Path(directory), wiring.name_servers[0], namespace)
+        async with anyio.create_task_group() as tasks:
+            prefix = [*await wiring.admit_clients(tasks, cluster.client), *covering_prefix(covers)]
+            task_status.started(lambda name: Copy(name, file, prefix, tasks, logs, workload))
+            await anyio.sleep_forever()
+
+
+def _write_resolver_files(directory: Path, server: str, namespace: str) -> dict[str, str]:
+    """Write files with which names resolve as in a pod. Returns them by the path to cover."""
+    searches = (f"{namespace}.svc.cluster.local", "svc.cluster.local", "cluster.local")
+    for path, content in (files := resolver_files(server, searches)).items():
+        (directory / Path(path).name).write_bytes(content)
+    return {path: str(directory / Path(path).name) for path in files}

@@ -1,0 +1,144 @@
+"""Draws a workload's requests for the clients, and keeps their history. It never waits."""
+
+from collections.abc import Sequence
+from itertools import count
+from random import Random
+from typing import Any, Final
+
+from attrs import evolve
+
+from kube_actors.chaos.plan import Functions, generator_class
+from kube_actors.chaos.record import Operation, OperationHistory, Outcome
+from kube_actors.consensus import USER_ERRORS, Request, describe_error
+from kube_actors.workloads import WORKLOADS, LockWorkload, Mix, Workload
+
+KEYS: Final = 3
+_READS: Final = 0.4
+_CAS: Final = 0.25
+_DEQUEUES: Final = 0.3
+"""Fewer than enqueues, so that a fault finds elements in the queue."""
+_KEYED: Final = {WORKLOADS[name].generate for name in ("register", "lock", "list-append")}
+"""The generators whose keys ``Mix.first_key`` moves."""
+
+
+class OperationLog:
+    """The operations of one run after the other. Their times are those of the event loop.
+
+    Attributes:
+        operations: Those of the current run, in the order of their invocations.
+        is_disturbed: True once a fault of the current run is due.
+    """
+
+    def __init__(self, model: str, functions: Functions, seed: int) -> None:
+        self._model, self._class = model, generator_class(model, functions)
+        self._random = Random(f"{seed}/operations")
+        reads = _DEQUEUES if self._class.drains else _READS
+        self._mix = Mix(KEYS, reads, _CAS if "cas" in functions else 0.0)
+        self._ids, self._positions = count(1), count(1)
+        self._earlier: list[Operation] = []
+        self.operations: list[Operation] = []
+        self.is_disturbed = self._has_unknown_removal = False
+        self._workload: Workload = _guarded(self._class, self._mix)
+
+    @property
+    def functions(self) -> Sequence[str]:
+        """The kinds of operation of which some must succeed."""
+        return self._workload.functions
+
+    @property
+    def drains(self) -> bool:
+        """True if a final read removes what it returns, and is repeated until it returns None."""
+        return self._workload.drains
+
+    def next_request(self, client: int) -> Request:
+        """Draw a client's next request. Raises ValueError if a user's workload fails."""
+        while True:
+            request = _guarded(self._workload.generate, self._random, next(self._ids), client)
+            if not isinstance(request, Request):
+                raise ValueError(f"--model: generate returned {request!r:.80}, not a Request")
+            if request.function == "cas" and request.expected is None:
+                # Not every store can compare with a key that does not exist.
+                return evolve(request, function="write")
+            if not self._would_hide_loss(request, client):
+                return request
+
+    def _would_hide_loss(self, request: Request, client: int) -> bool:
+        """Each dequeue of unknown outcome excuses one lost element, so faults may meet only one."""
+        is_removal = self.drains and request.function == "dequeue"
+        return is_removal and self.is_disturbed and (client != 1 or self._has_unknown_removal)
+
+    def final_reads(self) -> list[Request]:
+        """Return the requests of a round of final reads."""
+        return list(_guarded(self._workload.final_reads))
+
+    def held_by(self, client: int) -> Request | None:
+        """Return the request by which a client may hold a lock."""
+        return self._workload.held_by(client) if isinstance(self._workload, LockWorkload) else None
+
+    def invoke(self, client: int, member: str, request: Request, now_s: float, final: bool) -> int:
+        """Add an operation with an unknown outcome, and return its number."""
+        value = (request.expected, request.value) if request.function == "cas" else request.value
+        call = client, member, request.function, request.key, value
+        position = next(self._positions)
+        self.operations.append(Operation(*call, position, now_s, ended_s=now_s, final=final))
+        return len(self.operations) - 1
+
+    def complete(
+        self, number: int, request: Request, outcome: Outcome, result: Any, error: str, now_s: float
+    ) -> None:
+        """Note how the operation with a number ended."""
+        returned = 0 if outcome == "info" else next(self._positions)
+        operation = self.operations[number] = self.operations[number]._replace(
+            outcome=outcome, result=result, returned=returned, ended_s=now_s, error=error
+        )
+        if not operation.final:
+            _guarded(self._workload.on_outcome, operation.client, request, outcome, result)
+        if outcome == "info" and request.function == "dequeue":
+            self._has_unknown_removal = True
+        # Many libraries raise for a lock that is not held, so a client must not insist.
+        is_lost_release = outcome == "info" and request.function == "release"
+        if is_lost_release and isinstance(self._workload, LockWorkload):
+            self._workload.give_up(operation.client)
+
+    def begin_final_round(self) -> None:
+        """Make the final reads so far ordinary reads."""
+        self.operations = [
+            each._replace(final=False) if each.final else each for each in self.operations
+        ]
+
+    def history(self, subject: str, origin_s: float) -> OperationHistory:
+        """Return the current run's history, in seconds since ``origin_s``."""
+
+        def shifted(operations: Sequence[Operation]) -> tuple[Operation, ...]:
+            return tuple(
+                each._replace(began_s=each.began_s - origin_s, ended_s=each.ended_s - origin_s)
+                for each in operations
+            )
+
+        own, earlier = shifted(self.operations), shifted(self._earlier)
+        return OperationHistory(self._model, subject, tuple(self.functions), own, earlier)
+
+    def carry_over(self) -> None:
+        """Begin the next run, and keep only what its checker needs of this run.
+
+        New keys make it independent. An identifier must differ from all earlier ones, and an old
+        element of a queue may yet be delivered. A user's workload keeps its whole history.
+        """
+        self.begin_final_round()
+        done, self.operations = self.operations, []
+        self.is_disturbed = self._has_unknown_removal = False
+        if self._class.generate in _KEYED:
+            self._workload = _guarded(self._class, evolve(self._mix, first_key=next(self._ids)))
+        elif self._class is WORKLOADS["queue"] and self._model == "queue":
+            enqueues = (each for each in done if each.function == "enqueue")
+            self._earlier += (each._replace(outcome="info", returned=0) for each in enqueues)
+        else:
+            self._earlier += done
+
+
+def _guarded(function: Any, *arguments: object) -> Any:
+    """Call a workload, which may be the user's code."""
+    try:
+        return function(*arguments)
+    except USER_ERRORS as error:
+        raise ValueError(f"--model: {describe_error(error)}") from error

@@ -1,0 +1,363 @@
+"""The clients of a workload: copies of the user's file that make operations at the same time."""
+
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
+from random import Random
+from typing import Final
+
+import anyio
+from attrs import define
+
+from kube_actors.chaos.plan import ClientFile, Objects, name_of, pods_by_workload
+from kube_actors.chaos.record import TIMED_OUT, NoFirstResponse, OperationHistory, Rejection
+from kube_actors.chaos.run.clients.calls import Answer, Opaque, WrongResult, call_of, is_read
+from kube_actors.chaos.run.clients.copies import START_S, BrokenClient, Copy, MakeCopy
+from kube_actors.chaos.run.clients.operation_log import KEYS, OperationLog
+from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS, ReadsLeft
+from kube_actors.consensus import Request
+
+_CLIENTS: Final = 6
+"""Two for each member of a group of three."""
+_CLIENTS_MAX: Final = 10
+_BURST_TURNS: Final = 12
+_BURST_FAILURES: Final = 3
+"""So many failures in a row end a client's burst. A standby's refusal of a write is one."""
+_TURN_OPERATIONS_MAX: Final = 8
+_HOLD_S: Final = 0.02
+"""The longest that a lock is usually held: time for the other clients to try it."""
+_NO_MEMBER: Final = Rejection("found no pod with an address")
+
+
+@define(eq=False)
+class _Client:
+    """A copy of the file, with one operation at a time. ``member`` is the pod that it last used."""
+
+    number: int
+    copy: Copy
+    member: str = ""
+    idle: anyio.Event | None = None
+    rejection: Rejection | None = None
+
+
+class WorkloadClients:
+    """Sends a workload's operations as a steady load and in bursts, and makes its final reads.
+
+    If the file's ``connect`` takes an address, the clients are spread over the store's members.
+
+    Attributes:
+        subject: The Service or workload that gets the operations.
+        unread: The workloads of which no pod answered a bound client, with the reasons.
+    """
+
+    def __init__(
+        self,
+        file: ClientFile,
+        log: OperationLog,
+        make_copy: MakeCopy,
+        objects: Callable[[], Objects],
+        random: Random,
+    ) -> None:
+        self._file, self._log, self._make_copy = file, log, make_copy
+        self._objects, self._random = objects, random
+        self.subject = ""
+        self.unread: dict[str, Rejection] = {}
+        self._clients: list[_Client] = []
+        self._regulars = [self._add_client() for _ in range(_CLIENTS)]
+        self._keepers = deque[_Client](maxlen=KEYS - 1)
+        """The clients that keep a lock through the faults. One key is always left to the others."""
+        self._stores: list[str] = []
+        self._members_before = self._turn = self._steps = 0
+        self._wants_keeper = self._is_finishing = False
+        self._rejections: dict[str, Rejection] = {}
+        """Why the last operation of each kind did not succeed."""
+
+    def _add_client(self) -> _Client:
+        number = len(self._clients) + 1
+        self._clients.append(_Client(number, self._make_copy(f"client/{number}")))
+        return self._clients[-1]
+
+    # -- the start
+
+    async def begin(self, timeout_s: float) -> NoFirstResponse | None:
+        """Call ``setup``, find the members, and send bursts until each function has succeeded.
+
+        Returns the call that did not succeed within ``timeout_s``, if any.
+        """
+        deadline_s = anyio.current_time() + timeout_s
+        while rejection := await self._set_up():
+            if anyio.current_time() >= deadline_s:
+                return NoFirstResponse("set-up", rejection)
+            await anyio.sleep(1)
+        while True:
+            await self._find_stores()
+            await self.overlap()
+            if not (problem := self._unproven_function()):
+                break
+            if anyio.current_time() >= deadline_s:
+                return problem
+            await anyio.sleep(1)
+        lag_ends_s = anyio.current_time() + LAG_S
+        while True:
+            await self._find_stores()
+            self._members_before = len(await self._answering_members())
+            is_whole = not self.unread and self._members_before >= len(self._members_in_use())
+            if is_whole or anyio.current_time() >= lag_ends_s:
+                return None
+            await anyio.sleep(POLL_S)
+
+    async def _set_up(self) -> Rejection | None:
+        """Call ``setup`` once. A bound client tries each pod, since only a primary may accept."""
+        workloads = pods_by_workload(self._objects())
+        addresses = self._addresses(workloads).values() if self._file.takes_address else [""]
+        rejection = _NO_MEMBER
+        for address in addresses:
+            reply = await self._clients[0].copy.call("setup", (), START_S, address=address)
+            if not isinstance(reply, Rejection):
+                return None
+            rejection = reply
+        return rejection
+
+    async def _find_stores(self) -> None:
+        """Try a bound client on the pods of each workload that has not answered yet."""
+        for workload in pods_by_workload(self._objects()) if self._file.takes_address else ():
+            for member in self._addresses([workload]).items():
+                if workload in self._stores:
+                    break
+                if rejection := await self._try_member(member):
+                    self.unread[workload] = rejection
+                else:
+                    self._stores.append(workload)
+                    self.unread.pop(workload, None)
+        while len(self._regulars) < min(len(self._addresses(self._stores)), _CLIENTS_MAX):
+            self._regulars.append(self._add_client())
+
+    async def _try_member(self, member: tuple[str, str]) -> Rejection | None:
+        client = self._clients[0]
+        for _ in range(_BURST_FAILURES):
+            await self._operate(client, self._log.next_request(client.number), member)
+            if not client.rejection or client.rejection.reason == TIMED_OUT:
+                break
+        return client.rejection
+
+    def _unproven_function(self) -> NoFirstResponse | None:
+        succeeded = {each.function for each in self._log.operations if each.outcome == "ok"}
+        missing = [name for name in self._log.functions if name not in succeeded]
+        if succeeded and not missing:
+            return None
+        # A release is never tried without an acquire, so the function that failed comes first.
+        name = next((n for n in (*missing, *self._rejections) if n in self._rejections), "")
+        if not name:
+            return NoFirstResponse("operation", _NO_MEMBER)
+        call = call_of(Request(0, name), self._file.functions)
+        return NoFirstResponse(f"{call.name}()", self._rejections[name])
+
+    # -- the load
+
+    async def write(self) -> str:
+        """Make one update, as a request of the load. Return why it was not answered, or "".
+
+        After a quick failure at one member, it tries the others, as a client with a list of
+        servers does. While the regular clients hang in a burst, further clients take over.
+        """
+        if self._steps >= WRITERS:
+            return TIMED_OUT
+        self._steps += 1
+        try:
+            tried: set[str] = set()
+            client: _Client | None = self._free_client(tried) or self._add_client()
+            while client:
+                async with self._using(client):
+                    await self._take_turn(client, until_update=True)
+                rejection = client.rejection
+                if not rejection or rejection.reason == TIMED_OUT:
+                    break
+                tried.add(client.member)
+                client = self._free_client(tried)
+            return rejection.reason if rejection else ""
+        finally:
+            self._steps -= 1
+
+    def _free_client(self, tried: set[str]) -> _Client | None:
+        """Return the next idle client whose member is not among those ``tried``."""
+        self._turn += 1
+        first = self._turn % len(self._clients)
+        in_turn = (*self._clients[first:], *self._clients[:first])
+        free = (each for each in in_turn if not each.idle and each not in self._keepers)
+        return next((each for each in free if self._member_of(each)[0] not in tried), None)
+
+    async def burst(self) -> None:
+        """Make updates one after the other, so that their packets stand out from all others."""
+        for _ in range(2 * _BURST_TURNS):
+            if self._is_finishing or await self.write():
+                return
+
+    async def overlap(self, *, keeps_lock: bool = False) -> None:
+        """Let every idle client make operations without a pause.
+
+        With ``keeps_lock``, a fault is due, and the next client to get a lock keeps it.
+        """
+        self._log.is_disturbed |= keeps_lock
+        self._wants_keeper |= keeps_lock
+        if not self._is_finishing:
+            await self._answering_members()
+
+    async def _answering_members(self) -> set[str]:
+        """Send a burst, and return the members that answered; "" stands for unbound clients."""
+        answering: set[str] = set()
+
+        async def take_turns(client: _Client, was_finishing: bool) -> None:
+            if client.idle or client in self._keepers:
+                return
+            async with self._using(client):
+                failures = 0
+                for _ in range(_BURST_TURNS):
+                    await self._take_turn(client)
+                    failures = failures + 1 if client.rejection else 0
+                    if not client.rejection:
+                        answering.add(client.member)
+                    elif failures >= _BURST_FAILURES or client.rejection.reason == TIMED_OUT:
+                        return
+                    if client in self._keepers or self._is_finishing != was_finishing:
+                        return
+
+        async with anyio.create_task_group() as tasks:
+            for client in self._regulars:
+                tasks.start_soon(take_turns, client, self._is_finishing)
+        return answering
+
+    @asynccontextmanager
+    async def _using(self, client: _Client) -> AsyncIterator[None]:
+        idle = client.idle = anyio.Event()
+        try:
+            yield
+        finally:
+            client.idle = None
+            idle.set()
+
+    async def _take_turn(self, client: _Client, *, until_update: bool = False) -> None:
+        """Make one operation. A lock that it takes is held for a moment, and then released."""
+        has_acquired = False
+        for _ in range(_TURN_OPERATIONS_MAX):
+            request = self._log.next_request(client.number)
+            await self._operate(client, request, self._member_of(client))
+            is_timeout = client.rejection and client.rejection.reason == TIMED_OUT
+            if request.function == "release" and not (has_acquired or is_timeout):
+                continue  # The token may not hold the lock, for which many libraries raise.
+            if client.rejection:
+                return
+            if has_acquired := bool(self._log.held_by(client.number)):
+                if self._wants_keeper and client in self._regulars:
+                    self._wants_keeper = False
+                    self._keepers.append(client)
+                    return
+                await anyio.sleep(self._random.uniform(0, _HOLD_S))
+            elif not (until_update and is_read(request)):
+                return
+
+    async def _operate(
+        self, client: _Client, request: Request, member: tuple[str, str], *, final: bool = False
+    ) -> Answer:
+        """Call the file for a request, and log the operation. Raises BrokenClient."""
+        client.member, address = member
+        if self._file.takes_address and not address:
+            client.rejection = _NO_MEMBER
+            return "info", None
+        try:
+            call = call_of(request, self._file.functions)
+        except ValueError as error:
+            raise BrokenClient(f"the client {self._file.path} is broken: {error}") from None
+        now_s = anyio.current_time
+        number = self._log.invoke(client.number, client.member, request, now_s(), final)
+        reply = await client.copy.call(call.name, call.arguments, WRITE_S, address=address)
+        answer: Answer = "info", None
+        if isinstance(reply, Rejection):
+            self._rejections[request.function] = client.rejection = reply
+        else:
+            result = Opaque(reply["opaque"]) if "opaque" in reply else reply.get("result")
+            returned = f"returned {result!r:.200}"
+            try:
+                answer = call.read_result(result)
+            except WrongResult as expected:
+                problem = f"{call.name}() {returned}; return {expected}"
+                raise BrokenClient(f"the client {self._file.path} is broken: {problem}") from None
+            client.rejection = Rejection(returned) if answer[0] == "info" else None
+            if answer[0] != "ok":
+                self._rejections[request.function] = Rejection(returned)
+        error_text = client.rejection.reason if client.rejection else ""
+        self._log.complete(number, request, *answer, error_text, now_s())
+        return answer
+
+    # -- the members
+
+    def _addresses(self, workloads: Iterable[str]) -> dict[str, str]:
+        """Map the running pods of some workloads, ready or not, to their addresses."""
+        grouped = pods_by_workload(self._objects())
+        pods = sorted((pod for name in workloads for pod in grouped.get(name, ())), key=name_of)
+        running = (pod for pod in pods if pod["status"].get("phase") == "Running")
+        return {name_of(p): p["status"]["podIP"] for p in running if p["status"].get("podIP")}
+
+    def _member_of(self, client: _Client) -> tuple[str, str]:
+        """Return the name and the address of the pod to which a client is bound, if it is."""
+        members = list(self._addresses(self._stores).items()) if self._stores else []
+        return members[(client.number - 1) % len(members)] if members else ("", "")
+
+    def _members_in_use(self) -> set[str]:
+        return {self._member_of(client)[0] for client in self._regulars}
+
+    # -- the end
+
+    async def await_answers(self, timeout_s: float) -> tuple[str, Rejection] | None:
+        """End the load, and send bursts until as many members answer as before the faults.
+
+        The kept locks are contested once more, and then released. Returns a member that does not
+        answer within ``timeout_s``, and why.
+        """
+        self._is_finishing, self._wants_keeper = True, False
+        while idle := next((client.idle for client in self._clients if client.idle), None):
+            await idle.wait()
+        deadline_s, answering = anyio.current_time() + timeout_s, set[str]()
+        while True:
+            answering |= await self._answering_members()
+            if answering and self._keepers:
+                self._keepers.clear()
+            elif len(answering & self._members_in_use()) >= self._members_before:
+                return None
+            elif anyio.current_time() < deadline_s:
+                await anyio.sleep(POLL_S)
+            else:
+                failing = (c for c in self._regulars if c.member not in answering and c.rejection)
+                client = next(failing, self._regulars[0])
+                return client.member or self.subject, client.rejection or _NO_MEMBER
+
+    async def read_back(self, timeout_s: float, reads_left_s: ReadsLeft) -> None:
+        """Make the workload's final reads in rounds, until ``reads_left_s`` or the time is up."""
+        deadline_s = anyio.current_time() + timeout_s
+        while requests := self._log.final_reads():
+            self._log.begin_final_round()
+            # A dequeue that fails excuses a loss, so only clients that have just worked may try.
+            readers = {c.member: c for c in self._regulars if not c.rejection}
+            for client in readers.values():
+                for request in requests:
+                    await self._read_finally(client, request)
+            if anyio.current_time() >= deadline_s or not reads_left_s(self._file, self.history(0)):
+                return
+            await anyio.sleep(POLL_S)
+            if any(client.rejection for client in readers.values()) or not readers:
+                await self._answering_members()
+
+    async def _read_finally(self, client: _Client, request: Request) -> None:
+        # A dequeue that removes nothing would never end.
+        for _ in range(len(self._log.operations) if self._log.drains else 1):
+            _, result = await self._operate(client, request, self._member_of(client), final=True)
+            if result is None:
+                return
+
+    def history(self, origin_s: float) -> OperationHistory:
+        """Return the run's operations. ``origin_s`` is the event loop's time at its time 0."""
+        return self._log.history(self.subject, origin_s)
+
+    def carry_over(self) -> None:
+        """Begin the history of the next run."""
+        self._is_finishing = False
+        self._log.carry_over()
