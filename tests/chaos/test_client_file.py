@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors import chaos
-from kube_actors.chaos.run.clients import file_client
+from kube_actors.chaos.run.clients.copies import Copy
 from kube_actors.chaos.run.logs import Logs
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -27,7 +27,7 @@ def load(tmp_path):
 @asynccontextmanager
 async def copy_of(file, logs=None):
     async with anyio.create_task_group() as tasks:
-        yield file_client._Copy("client/1", file, (), tasks, logs or Logs())
+        yield Copy("client/1", file, (), tasks, logs or Logs())
         tasks.cancel_scope.cancel()
 
 
@@ -66,11 +66,11 @@ async def read():
         yield row
 """)
     async with copy_of(file, logs := Logs()) as copy:
-        assert await copy.call("write", "a", 60) == {}
-        assert await copy.call("read", None, 60) == {"values": ["got a"]}
-        rejection = await copy.call("write", "é", 60)
-        assert await copy.call("read", None, 60) == {"values": []}
-        assert await copy.call("read_member", "10.0.0.1", 60) == {"missing": True}
+        assert await copy.call("write", ["a"], 60) == {}
+        assert await copy.call("read", [], 60) == {"values": ["got a"]}
+        rejection = await copy.call("write", ["é"], 60)
+        assert await copy.call("read", [], 60) == {"values": []}
+        assert await copy.call("read_member", ["10.0.0.1"], 60) == {"missing": True}
     assert rejection.reason == "raised UnicodeEncodeError"
     assert 'client.py", line 9, in write' in rejection.traceback
     assert "driver.py" not in rejection.traceback
@@ -80,10 +80,10 @@ async def read():
 async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load):
     file = load(f"import os, time\n{READ}def write(v): os._exit(3) if v else time.sleep(600)")
     async with copy_of(file) as copy:
-        assert (await copy.call("write", "a", 60)).reason == "ended the client with code 3"
-        assert await copy.call("read", None, 60) == {"values": []}
-        assert (await copy.call("write", "", 0.01)).reason == "timed out"
-        assert await copy.call("read", None, 60) == {"values": []}
+        assert (await copy.call("write", ["a"], 60)).reason == "ended the client with code 3"
+        assert await copy.call("read", [], 60) == {"values": []}
+        assert (await copy.call("write", [""], 0.01)).reason == "timed out"
+        assert await copy.call("read", [], 60) == {"values": []}
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ async def test_a_call_that_hangs_or_ends_its_process_is_no_acknowledgement(load)
 async def test_a_broken_file_is_an_error_and_no_unknown_outcome(source, function, message, load):
     async with copy_of(load(source)) as copy:
         with pytest.raises(chaos.BrokenClient, match=message):
-            await copy.call(function, "a" if function == "write" else None, 60)
+            await copy.call(function, ["a"] if function == "write" else [], 60)
 
 
 async def test_modules_beside_the_file_are_its_own_and_libraries_are_not(load, tmp_path):
@@ -110,6 +110,6 @@ async def test_modules_beside_the_file_are_its_own_and_libraries_are_not(load, t
     (tmp_path / "base.py").write_text(f"loads = []\n{base}def read(): return rows", "utf-8")
     async with copy_of(load("from base import *")) as copy:
         for _ in range(2):
-            assert await copy.call("read", None, 60, reload=True) == {"values": ["a"]}
+            assert await copy.call("read", [], 60, reload=True) == {"values": ["a"]}
     async with copy_of(load(f"from sqlite3 import connect\n{READ}{WRITE}")) as copy:
-        assert await copy.call("read", None, 60) == {"values": []}
+        assert await copy.call("read", [], 60) == {"values": []}
