@@ -42,6 +42,14 @@ def _release(holder: int | None, token: int) -> tuple[int | None, None]:
     return new_holder, None
 
 
+def _enqueue(queue: Any, element: Any) -> tuple[Any, None]:
+    return (*(queue or ()), element), None
+
+
+def _dequeue(queue: Any, _: None) -> tuple[Any, Any]:
+    return (queue[1:], queue[0]) if queue else (queue, None)
+
+
 def _transact(state: Any, steps: Any) -> tuple[Any, Any]:
     lists = dict(state or ())
     results = []
@@ -61,5 +69,7 @@ TRANSITIONS: Final[dict[str, Callable[[Any, Any], tuple[Any, Any]]]] = {
     "poll": _poll,
     "acquire": _acquire,
     "release": _release,
+    "enqueue": _enqueue,
+    "dequeue": _dequeue,
     "txn": _transact,
 }

@@ -9,23 +9,27 @@ from kube_actors.workloads.catalogue import (
     WORKLOADS,
     find_workload,
     is_register,
+    model_of,
     require_register,
     workload_of,
 )
-from kube_actors.workloads.linearizable import LinearizableWorkload
+from kube_actors.workloads.linearizable import LinearizableWorkload, LockWorkload
 from kube_actors.workloads.log import LogWorkload
-from kube_actors.workloads.workload import Mix, Workload, run_checker
+from kube_actors.workloads.workload import Mix, Undecided, Workload, run_checker
 
 __all__ = [
     "WORKLOADS",
     "Anomaly",
     "Call",
     "LinearizableWorkload",
+    "LockWorkload",
     "LogWorkload",
     "Mix",
+    "Undecided",
     "Workload",
     "find_workload",
     "is_register",
+    "model_of",
     "require_register",
     "run_checker",
     "workload_of",

@@ -14,6 +14,7 @@ from kube_actors.workloads.convergent import (
 from kube_actors.workloads.linearizable import LockWorkload, RegisterWorkload
 from kube_actors.workloads.list_append import ListAppendWorkload
 from kube_actors.workloads.log import LogWorkload
+from kube_actors.workloads.queue import QueueWorkload
 from kube_actors.workloads.workload import Workload
 
 WORKLOADS: Final[dict[str, type[Workload]]] = {
@@ -25,6 +26,7 @@ WORKLOADS: Final[dict[str, type[Workload]]] = {
     "unique-ids": UniqueIdsWorkload,
     "log": LogWorkload,
     "lock": LockWorkload,
+    "queue": QueueWorkload,
     "list-append": ListAppendWorkload,
     **{
         name: type("ListAppendWorkload", (ListAppendWorkload,), {"name": name})
@@ -53,6 +55,12 @@ def _load(source: str) -> object:
     if not path:
         raise LabError(f"unknown workload {source!r}; use file.py:Class or {', '.join(WORKLOADS)}")
     return load_from_file(path, name)
+
+
+def model_of(workload: type[Workload]) -> str:
+    """Return the ``sim check --model`` that reads a workload's history; "" for a user's class."""
+    name = next((name for name, builtin in WORKLOADS.items() if builtin is workload), "")
+    return "cas-register" if name == "register" else name
 
 
 def workload_of(node: type[Node], chosen: object = None) -> type[Workload]:

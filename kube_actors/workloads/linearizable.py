@@ -1,6 +1,5 @@
 """Workloads that are checked for linearizability: registers and locks."""
 
-import math
 from collections.abc import Sequence
 from random import Random
 from typing import Any, ClassVar, Final
@@ -16,8 +15,8 @@ from kube_actors.checkers.linearizability import (
     check,
     explain,
 )
-from kube_actors.consensus import LabError, Request
-from kube_actors.workloads.workload import Mix, Workload
+from kube_actors.consensus import Request
+from kube_actors.workloads.workload import Mix, Undecided, Workload
 
 CHECK_STEPS_MAX: Final = 2_000_000
 
@@ -34,16 +33,20 @@ class LinearizableWorkload(Workload):
         result = self._check_linearizable(history, explains=True)
         if result.verdict is Verdict.LINEARIZABLE:
             return None
-        return Anomaly(self.name, explain(result, self.model))
+        assert result.bad is not None
+        processes = {operation.process for operation in result.bad.operations}
+        calls = tuple(call for number, call in enumerate(history, 1) if number in processes)
+        return Anomaly(self.name, explain(result, self.model, names_processes=False), calls)
 
     def is_violated(self, history: Sequence[Call]) -> bool:
         """Search for a linearization, without explaining a failure."""
         return self._check_linearizable(history, explains=False).verdict is Verdict.NOT
 
     def _check_linearizable(self, history: Sequence[Call], *, explains: bool) -> Judgement:
-        """Convert calls to events, and search for a linearization. Raises LabError if undecided.
+        """Convert calls to events, and search for a linearization. Raises Undecided.
 
-        Rejected calls are left out, and those with an unknown outcome have no completion event.
+        Each call is a process of its own, numbered from 1. Rejected calls are left out, and those
+        with an unknown outcome have no completion event.
         """
         model = self.model
         events: dict[float, Event] = {}
@@ -64,7 +67,7 @@ class LinearizableWorkload(Workload):
         ordered = [events[position] for position in sorted(events)]
         result = self._search(ordered, explains)
         if result.verdict is Verdict.UNDECIDED:
-            raise LabError("the history is too hard to check: use fewer clients or more keys")
+            raise Undecided("the history is too hard to check: use fewer clients or more keys")
         return result
 
     def _search(self, events: list[Event], explains: bool) -> Judgement:
@@ -136,6 +139,10 @@ class LockWorkload(LinearizableWorkload):
             return Request(id, "release", acquire.value, acquire.key)
         return Request(id, "acquire", id, self.mix.first_key + random.randrange(self.mix.keys))
 
+    def held_by(self, client: int) -> Request | None:
+        """Return the acquire whose lock a client may hold; its next request releases that lock."""
+        return self._held.get(client)
+
     def on_outcome(self, client: int, request: Request, outcome: str, result: Any) -> None:
         """Track the token that the client may hold."""
         if request.function == "acquire" and (result or outcome == "info"):
@@ -150,13 +157,18 @@ class LockWorkload(LinearizableWorkload):
         releases = [
             call for call in history if call.function == "release" and call.outcome != "fail"
         ]
-        released = {call.value: call.invoked for call in reversed(releases)}
+        released = {call.value: call for call in reversed(releases)}
         grants = [call for call in history if call.function == "acquire" and call.result]
         holders: dict[object, Call] = {}
         for call in sorted(grants, key=lambda call: call.returned):
             holder = holders.get(call.key)
             holders[call.key] = call
-            if holder and released.get(holder.value, math.inf) > call.returned:
-                text = f"{call} succeeded while {holder} held the lock"
-                return Anomaly("mutual-exclusion", text)
+            if holder is None:
+                continue
+            text = f"{call} succeeded while {holder} held the lock"
+            if (release := released.get(holder.value)) is None:
+                return Anomaly("mutual-exclusion", text, (holder, call))
+            if release.invoked > call.returned:
+                text += f"\nthe holder's {release} began only afterwards"
+                return Anomaly("mutual-exclusion", text, (holder, call, release))
         return super().check(history)

@@ -11,6 +11,10 @@ from kube_actors.checkers.linearizability import HistoryError
 from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error, locate
 
 
+class Undecided(LabError):
+    """A checker ran out of steps, so the history is neither valid nor invalid."""
+
+
 @frozen
 class Mix:
     """The number of ``keys`` of a run, and its shares of ``reads`` and of compare-and-set.
@@ -34,6 +38,7 @@ class Workload:
             at least the duration of the run.
         checks_prefixes: ``check`` is also right for each prefix of a history, so the shortest one
             that fails is reported.
+        drains: Each final read is repeated until it returns None.
         mix: The keys and the share of reads that the run asks for.
     """
 
@@ -41,6 +46,7 @@ class Workload:
     functions: Sequence[str] = ()
     settle_s: ClassVar[float] = 15.0
     checks_prefixes: ClassVar[bool] = False
+    drains: ClassVar[bool] = False
 
     def __init__(self, mix: Mix) -> None:
         self.mix = mix

@@ -81,6 +81,29 @@ def test_a_lock_that_is_never_freed_is_a_violation():
     )
 
 
+def test_a_queue_is_drained_at_the_end_and_must_have_lost_nothing():
+    def on_request(self, out, request):
+        is_dropped = request.function == "enqueue" and request.id % 20 == 0
+        out.reply(request.id, None if is_dropped else request.apply(self.state))
+
+    assert verdict(variant(Unreplicated, on_request=on_request), "queue") == "lost-element"
+    outcome = run("raft", "queue", PARTITION, 1.5, reads=0.1)
+    drained = [operation for operation in outcome.operations if operation.final]
+    assert outcome.violation is None
+    assert "queue" in outcome.evidence.checked
+    assert len(drained) > 20
+
+
+def test_a_queue_that_never_empties_is_not_claimed_as_checked():
+    def on_request(self, out, request):
+        out.reply(
+            request.id, request.apply(dict(self.state) if request.value is None else self.state)
+        )
+
+    node = variant(Unreplicated, on_request=on_request)
+    assert "queue without a complete drain" in run(node, "queue", nodes=1).evidence.checked
+
+
 def test_final_reads_wait_for_slow_gossip_and_ask_every_node():
     outcome = run(variant(Gossip, period_s=5))
     finals = [operation for operation in outcome.operations if operation.final]

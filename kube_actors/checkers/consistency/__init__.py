@@ -1,4 +1,4 @@
-"""Checkers for histories of sets, counters, identifiers, logs and transactions.
+"""Checkers for histories of sets, counters, identifiers, logs, queues and transactions.
 
 A checker is a pure function from the calls of a history to its first ``Anomaly``, or None. It
 reports only what no outcome of the unanswered calls can explain, and raises ``HistoryError`` for a
@@ -20,6 +20,8 @@ from kube_actors.checkers.consistency.convergence import (
 from kube_actors.checkers.consistency.identifiers import check_unique
 from kube_actors.checkers.consistency.list_append import LEVELS, check_list_append
 from kube_actors.checkers.consistency.log import check_log
+from kube_actors.checkers.consistency.queue import QueueAudit, audit_queue, check_queue
+from kube_actors.checkers.consistency.writing import write_history
 
 __all__ = [
     "CHECKERS",
@@ -27,8 +29,11 @@ __all__ = [
     "LEVELS",
     "Anomaly",
     "Call",
+    "QueueAudit",
+    "audit_queue",
     "pair_events",
     "with_final_reads",
+    "write_history",
 ]
 
 CHECKERS: Final[dict[str, Callable[[Sequence[Call]], Anomaly | None]]] = {
@@ -39,6 +44,7 @@ CHECKERS: Final[dict[str, Callable[[Sequence[Call]], Anomaly | None]]] = {
     "broadcast": check_broadcast,
     "unique-ids": check_unique,
     "log": check_log,
+    "queue": check_queue,
     "list-append": check_list_append,
     **{f"list-append/{level}": partial(check_list_append, level=level) for level in LEVELS},
 }

@@ -64,22 +64,24 @@ def _set_anomalies(calls: list[Call], add: str) -> Iterator[Anomaly]:
         elements = frozenset(returned_values)
         if extra := elements - possibly_added:
             text = f"{read} has {brief(extra)}, whose {add} failed or had not been requested"
-            yield Anomaly("validity", text)
+            yield Anomaly("validity", text, (read,))
         if len(elements) < len(returned_values):
             repeated = next(
                 element for element in returned_values if returned_values.count(element) > 1
             )
-            yield Anomaly("uniqueness", f"{read} has {brief(repeated)} more than once")
+            yield Anomaly("uniqueness", f"{read} has {brief(repeated)} more than once", (read,))
         if read.final:
             final_reads.append((read, elements))
     for read, elements in final_reads:
         acknowledged = [call for call in completed(calls, add) if call.returned < read.invoked]
         if lost := [call for call in acknowledged if hashable(call.value) not in elements]:
             count = f"{len(lost):,} of {len(acknowledged):,} acknowledged values"
-            yield Anomaly("convergence", f"{read} lacks {count}; the first is {lost[0]}")
+            text = f"{read} lacks {count}; the first is {lost[0]}"
+            yield Anomaly("convergence", text, (lost[0], read))
         first_read, first_elements = final_reads[0]
         if differing := elements ^ first_elements:
-            yield Anomaly("convergence", f"{first_read} and {read} differ in {brief(differing)}")
+            text = f"{first_read} and {read} differ in {brief(differing)}"
+            yield Anomaly("convergence", text, (first_read, read))
 
 
 def check_counter(history: Sequence[Call]) -> Anomaly | None:
@@ -90,11 +92,11 @@ def check_counter(history: Sequence[Call]) -> Anomaly | None:
         final_reads = [read for read in completed(calls, "read") if read.final]
         for read in final_reads:
             if problem := _wrong_sum(calls, read):
-                return Anomaly("convergence", problem)
+                return Anomaly("convergence", problem, (read,))
             first = final_reads[0]
             if _count(read) != _count(first):
                 text = f"{first} returned {_count(first)}, but {read} returned {_count(read)}"
-                return Anomaly("convergence", text)
+                return Anomaly("convergence", text, (first, read))
     return None
 
 
@@ -134,7 +136,7 @@ def _out_of_bounds(calls: list[Call], *, may_be_stale: bool) -> Anomaly | None:
             high = invoked_sums["increments"] + visible_sums[call]["decrements"]
             if not low <= _count(call) <= high:
                 text = f"{call} returned {_count(call)}, but the adds allow only {low} to {high}"
-                return Anomaly("validity", text)
+                return Anomaly("validity", text, (call,))
     return None
 
 

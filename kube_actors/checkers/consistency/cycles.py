@@ -1,12 +1,11 @@
-"""Finds a short cycle of each of Adya's classes in a graph of dependencies between transactions."""
+"""Finds the shortest cycle of the worst of Adya's classes among dependent transactions."""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import islice
 from typing import Any, Final, NamedTuple
 
-_CANDIDATES: Final = 30
-"""The number of cycles among which the shortest is chosen."""
+_VISITS_MAX: Final = 500_000
+"""After visiting so many transactions, the search settles for the shortest cycle so far."""
 
 
 class Edge(NamedTuple):
@@ -31,7 +30,7 @@ def worst_cycle(edges: Sequence[Edge]) -> tuple[str, list[Edge]] | None:
     if cycle := _any_cycle(non_rw_edges):
         return "G1c", cycle
     if nonadjacent := _nonadjacent_cycle(edges):
-        single = _shortest(_single_cycles(edges, non_rw_edges))
+        single = _single_cycle(edges, non_rw_edges)
         return ("G-single", single) if single else ("G-nonadjacent", nonadjacent)
     return "G2", _any_cycle(edges)
 
@@ -75,42 +74,52 @@ def _on_cycles(edges: Sequence[Edge]) -> list[Edge]:
     return [edge for edge in edges if component[edge.source] == component[edge.target]]
 
 
-def _close_cycle(
-    graph: _Graph, last_edge: Edge, admits: Callable[[int, int], bool] = lambda node, goal: True
+def _shortest_cycle(
+    graph: _Graph,
+    last_edges: Iterable[Edge],
+    admits: Callable[[int, int], bool] = lambda node, goal: True,
 ) -> list[Edge]:
-    """Return the shortest cycle that ends with ``last_edge``, or an empty list."""
-    reached_by = {last_edge.target: last_edge}
-    queue = deque([last_edge.target])
-    while queue and last_edge.source not in reached_by:
-        for edge in graph[queue.popleft()]:
-            if edge.target not in reached_by and admits(edge.target, last_edge.source):
-                reached_by[edge.target] = edge
-                queue.append(edge.target)
-    if last_edge.source not in reached_by:
-        return []
-    cycle = [last_edge]
-    while cycle[-1].source != last_edge.target:
-        cycle.append(reached_by[cycle[-1].source])
-    return cycle[::-1]
+    """Return the shortest cycle that ends with one of ``last_edges``, or an empty list.
 
-
-def _shortest(cycles: Iterable[list[Edge]]) -> list[Edge]:
-    return min(islice(filter(None, cycles), _CANDIDATES), key=len, default=[])
+    Each breadth-first search stops at the length of the best cycle so far.
+    """
+    shortest: list[Edge] = []
+    visits = 0
+    for last_edge in last_edges:
+        reached_by = {last_edge.target: last_edge}
+        queue = deque([(last_edge.target, 2)])
+        while queue and last_edge.source not in reached_by:
+            node, length = queue.popleft()
+            if shortest and length >= len(shortest):
+                break
+            for edge in graph[node]:
+                if edge.target not in reached_by and admits(edge.target, last_edge.source):
+                    reached_by[edge.target] = edge
+                    queue.append((edge.target, length + 1))
+        if last_edge.source in reached_by:
+            cycle = [last_edge]
+            while cycle[-1].source != last_edge.target:
+                cycle.append(reached_by[cycle[-1].source])
+            shortest = cycle[::-1]
+        visits += len(reached_by)
+        if shortest and (len(shortest) == 2 or visits > _VISITS_MAX):
+            break
+    return shortest
 
 
 def _any_cycle(edges: Sequence[Edge]) -> list[Edge]:
     cyclic = _on_cycles(edges)
-    graph = _graph(cyclic)
-    return _shortest(_close_cycle(graph, edge) for edge in cyclic if edge.source > edge.target)
+    return _shortest_cycle(_graph(cyclic), (edge for edge in cyclic if edge.source > edge.target))
 
 
-def _single_cycles(edges: Sequence[Edge], non_rw_edges: list[Edge]) -> Iterator[list[Edge]]:
-    """Search for cycles with exactly one rw edge. ``non_rw_edges`` must be acyclic."""
+def _single_cycle(edges: Sequence[Edge], non_rw_edges: list[Edge]) -> list[Edge]:
+    """Find a cycle with exactly one rw edge. ``non_rw_edges`` must be acyclic."""
     graph = _graph(non_rw_edges)
     rank = {node: index for index, node in enumerate(_topological(graph))}
-    for edge in edges:
-        if edge.kind == "rw" and edge.source in rank and edge.target in rank:
-            yield _close_cycle(graph, edge, lambda node, goal: rank[node] <= rank[goal])
+    rw_edges = (
+        edge for edge in edges if edge.kind == "rw" and edge.source in rank and edge.target in rank
+    )
+    return _shortest_cycle(graph, rw_edges, lambda node, goal: rank[node] <= rank[goal])
 
 
 def _nonadjacent_cycle(edges: Sequence[Edge]) -> list[Edge]:

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from kube_actors.checkers.consistency.calls import Call, brief
+from kube_actors.checkers.consistency.calls import Anomaly, Call, brief
 from kube_actors.checkers.consistency.cycles import Edge
 
 
-def draw_cycle(history: Sequence[Call], cycle: Sequence[Edge]) -> str:
-    """Return a headline and the drawing. The edges name transactions by their index."""
+def draw_cycle(name: str, history: Sequence[Call], cycle: Sequence[Edge]) -> Anomaly:
+    """Return an anomaly whose text is a drawing. The edges name transactions by their index."""
     # Real time is transitive, so a transaction between two such edges adds nothing.
     edges = [
         edge for index, edge in enumerate(cycle) if not edge.kind == cycle[index - 1].kind == "rt"
@@ -23,7 +23,7 @@ def draw_cycle(history: Sequence[Call], cycle: Sequence[Edge]) -> str:
             f"│   │  {edge.kind}: {reason}",
             "│   ▼" if number < len(edges) else "└───┘",
         ]
-    return "\n".join(lines)
+    return Anomaly(name, "\n".join(lines), tuple(history[edge.source] for edge in edges))
 
 
 def _describe(call: Call) -> str:

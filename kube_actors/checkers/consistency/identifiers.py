@@ -23,5 +23,5 @@ def check_unique(history: Sequence[Call]) -> Anomaly | None:
             first = issued.setdefault((type(call.result), hashable(call.result)), call)
             if first is not call:
                 text = f"{first} and {call} both returned {brief(call.result)}"
-                return Anomaly("uniqueness", text)
+                return Anomaly("uniqueness", text, (first, call))
     return None

@@ -35,9 +35,9 @@ def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anoma
     """Return the worst anomaly that an isolation level forbids."""
     by_key(history, "txn")  # Rejects calls of any other function.
     key_histories = _key_histories(history)
-    anomalies: dict[str, str] = {}
-    for name, text in chain.from_iterable(key_history.anomalies() for key_history in key_histories):
-        anomalies.setdefault(name, text)
+    anomalies: dict[str, Anomaly] = {}
+    for anomaly in chain.from_iterable(key_history.anomalies() for key_history in key_histories):
+        anomalies.setdefault(anomaly.name, anomaly)
     committed = {index for index, call in enumerate(history) if call.outcome == "ok"}
     if level != "read-uncommitted":  # An unanswered transaction has committed if it was read.
         visible = {
@@ -63,14 +63,14 @@ def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anoma
         cycle = worst_cycle(edges)
     if cycle:
         name, cycle_edges = cycle
-        anomalies[name] = draw_cycle(history, cycle_edges)
+        anomalies[name] = draw_cycle(name, history, cycle_edges)
     for implied_level in LEVELS[: LEVELS.index(level) + 1]:
         for name in _FORBIDDEN[implied_level]:
             if name in anomalies:
-                return Anomaly(name, anomalies[name])
+                return anomalies[name]
     if real_time_cycle and not cycle:
         name, cycle_edges = real_time_cycle
-        return Anomaly(f"{name}-realtime", draw_cycle(history, cycle_edges))
+        return draw_cycle(f"{name}-realtime", history, cycle_edges)
     return None
 
 
@@ -149,8 +149,8 @@ class _KeyHistory:
         if len(elements) > len(self.order):
             self._longest = read
 
-    def anomalies(self) -> Iterator[tuple[str, str]]:
-        """Yield the name and the description of each anomaly that needs no graph."""
+    def anomalies(self) -> Iterator[Anomaly]:
+        """Yield each anomaly that needs no graph."""
         yield from self._bad_elements(self._longest)
         snapshots: dict[int, _Read] = {}
         updaters: dict[tuple[Any, ...], _Read] = {}
@@ -158,27 +158,24 @@ class _KeyHistory:
             reader, elements, own_appends = read
             if not self._is_prefix(read):
                 yield from self._bad_elements(read)
-                yield "incompatible-order", self._divergence(read)
+                yield self._divergence(read)
             all_appends = self._appends.get(reader, ())
             visible_appends = tuple(element for element in all_appends if element in elements)
             if visible_appends != own_appends:
                 detail = f"when it had itself appended {brief(own_appends)}"
-                yield "internal", f"{self._describe_read(read)}, {detail}"
+                yield self._anomaly("internal", read, detail)
             writer = self.writers.get(elements[-1], reader) if elements else reader
             if writer != reader and self._appends[writer][-1] != elements[-1]:
                 detail = f"an intermediate state of {self._txn_name(writer)}"
-                yield "G1b", f"{self._describe_read(read)}, {detail}"
+                yield self._anomaly("G1b", read, detail, writer)
             first = snapshots.setdefault(reader, read)
             if elements != first.elements + own_appends[len(first.own_appends) :]:
-                yield (
-                    "non-repeatable-read",
-                    f"{self._describe_read(first)}, and then {brief(elements)}",
-                )
+                yield self._anomaly("non-repeatable-read", first, f"and then {brief(elements)}")
             if not own_appends and reader in self._appends:
                 other = updaters.setdefault(elements, read)
                 if other.reader != reader:
                     detail = f"so did {self._txn_name(reader)}, and both appended"
-                    yield "lost-update", f"{self._describe_read(other)}, {detail}"
+                    yield self._anomaly("lost-update", other, detail, reader)
 
     def dependencies(self, committed: set[int]) -> Iterator[Edge]:
         """Yield the edges between committed transactions, unless the reads contradict."""
@@ -204,8 +201,8 @@ class _KeyHistory:
                 if later in writers:
                     yield Edge(reader, writers[later], "rw", (key, None, later))
 
-    def _bad_elements(self, read: _Read) -> Iterator[tuple[str, str]]:
-        """Yield (anomaly, description) for each element that a read should not contain.
+    def _bad_elements(self, read: _Read) -> Iterator[Anomaly]:
+        """Yield an anomaly for each element that a read should not contain.
 
         Such an element was never appended, is repeated, comes from an aborted transaction, or is
         not preceded by its own transaction's earlier appends.
@@ -214,44 +211,47 @@ class _KeyHistory:
         for element in read.elements:
             writer = self.writers.get(element)
             if writer is None:
-                yield (
-                    "validity",
-                    f"{self._describe_read(read)}, but nobody appended {brief(element)}",
-                )
+                yield self._anomaly("validity", read, f"but nobody appended {brief(element)}")
             elif element in seen:
-                yield "uniqueness", f"{self._describe_read(read)}, which has {brief(element)} twice"
+                yield self._anomaly("uniqueness", read, f"which has {brief(element)} twice")
             elif self._history[writer].outcome == "fail":
                 culprit = f"{brief(element)} is from {self._txn_name(writer)}"
-                yield "G1a", f"{self._describe_read(read)}, but {culprit}, which aborted"
+                yield self._anomaly("G1a", read, f"but {culprit}, which aborted", writer)
             else:
                 appended = self._appends[writer]
                 predecessors = appended[: appended.index(element)]
                 if not seen.issuperset(predecessors):
                     culprit = f"{self._txn_name(writer)} appended {brief(appended)}"
-                    yield "internal", f"{self._describe_read(read)}, but {culprit}"
+                    yield self._anomaly("internal", read, f"but {culprit}", writer)
             seen.add(element)
 
     def _is_prefix(self, read: _Read) -> bool:
         return read.elements == self.order[: len(read.elements)]
 
-    def _divergence(self, read: _Read) -> str:
+    def _divergence(self, read: _Read) -> Anomaly:
         """Describe the first element at which a read differs from the longest read of the key."""
         index = next(
             index for index, element in enumerate(read.elements) if element != self.order[index]
         )
-        return (
+        text = (
             f"element {index + 1} of key {brief(self._key)} is {brief(read.elements[index])} for "
             f"{self._txn_name(read.reader)}, but {brief(self.order[index])} for "
             f"{self._txn_name(self._longest.reader)}"
         )
+        return Anomaly("incompatible-order", text, self._calls(read.reader, self._longest.reader))
 
     def _txn_name(self, index: int) -> str:
         return f"txn ({self._history[index].where})"
 
-    def _describe_read(self, read: _Read) -> str:
-        return (
+    def _anomaly(self, name: str, read: _Read, detail: str, *others: int) -> Anomaly:
+        """Describe a wrong read; ``others`` are the further transactions that ``detail`` names."""
+        text = (
             f"{self._txn_name(read.reader)} read {brief(read.elements)} from key {brief(self._key)}"
         )
+        return Anomaly(name, f"{text}, {detail}", self._calls(read.reader, *others))
+
+    def _calls(self, *indexes: int) -> tuple[Call, ...]:
+        return tuple(self._history[index] for index in sorted(set(indexes)))
 
 
 def _real_time_edges(history: Sequence[Call], committed: set[int]) -> Iterator[Edge]:

@@ -67,17 +67,17 @@ def _conflicts(calls: list[Call], records_by_call: _Records) -> Iterator[Anomaly
         for offset, message in records:
             if message not in sends or sends[message].invoked > call.returned:
                 text = f"{call} has {brief(message)}, whose send failed or had not been requested"
-                yield Anomaly("validity", text)
+                yield Anomaly("validity", text, (call,))
             expected, other = messages.setdefault(offset, (message, call))
             if expected != message:
                 text = f"offset {offset} is {brief(expected)} for {other}, but {brief(message)}"
-                yield Anomaly("agreement", f"{text} for {call}")
+                yield Anomaly("agreement", f"{text} for {call}", (other, call))
             expected, other = offsets.setdefault(message, (offset, call))
             if expected != offset:
                 text = (
                     f"{brief(message)} has offset {expected} for {other}, and {offset} for {call}"
                 )
-                yield Anomaly("uniqueness", text)
+                yield Anomaly("uniqueness", text, (other, call))
 
 
 def _out_of_order_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
@@ -89,14 +89,16 @@ def _out_of_order_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
             last_sends[call.client] = call
             if last_send.result > call.result:
                 text = f"a client got offset {last_send.result} for {last_send}"
-                yield Anomaly("order", f"{text}, and then {call.result} for {call}")
+                yield Anomaly(
+                    "order", f"{text}, and then {call.result} for {call}", (last_send, call)
+                )
         elif call.function == "poll":
             offsets = [offset for offset, _ in records]
             if any(
                 earlier >= later
                 for earlier, later in pairwise([integer(call, call.value) - 1, *offsets])
             ):
-                yield Anomaly("order", f"{call} returned the offsets {brief(offsets)}")
+                yield Anomaly("order", f"{call} returned the offsets {brief(offsets)}", (call,))
 
 
 def _skipped_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
@@ -114,11 +116,11 @@ def _skipped_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
             expected = known_offsets[index]
             if offset != expected:
                 text = f"{poll} skips offset {expected}, which {witnesses[expected]} returned"
-                yield Anomaly("completeness", text)
+                yield Anomaly("completeness", text, (witnesses[expected], poll))
         if poll.final and not records_by_call[poll] and start < len(known_offsets):
             missing = known_offsets[start]
             text = f"{poll} lacks offset {missing}, which {witnesses[missing]} returned"
-            yield Anomaly("convergence", text)
+            yield Anomaly("convergence", text, (witnesses[missing], poll))
 
 
 def _uncommitted(calls: list[Call]) -> Iterator[Anomaly]:
@@ -131,4 +133,5 @@ def _uncommitted(calls: list[Call]) -> Iterator[Anomaly]:
             highest = max(highest, integer(commit, commit.value))
         # A server may name the last offset that was consumed, or the next one.
         if call.result is not None and integer(call, call.result) > highest + 1:
-            yield Anomaly("validity", f"{call} returned {call.result}, which no client committed")
+            text = f"{call} returned {call.result}, which no client committed"
+            yield Anomaly("validity", text, (call,))

@@ -17,8 +17,11 @@ SHOWN_MAX = 100
 """The most operations shown. Of a longer part, those just before the violation are kept."""
 
 
-def explain(judgement: Judgement, model: Model) -> str:
-    """Format the verdict and, for a non-linearizable history, its smallest bad part."""
+def explain(judgement: Judgement, model: Model, *, names_processes: bool = True) -> str:
+    """Format the verdict and, for a non-linearizable history, its smallest bad part.
+
+    Without ``names_processes``, an operation is identified by its ``where`` alone.
+    """
     summary = f"{judgement.operations} operations"
     if judgement.keys > 1:
         summary += f" on {judgement.keys} keys"
@@ -32,7 +35,7 @@ def explain(judgement: Judgement, model: Model) -> str:
         )
     lines = [f"NOT linearizable: {summary}, as {_with_article(model.name)}"]
     if judgement.bad is not None:
-        lines += _explain_bad(judgement.bad, model)
+        lines += _explain_bad(judgement.bad, model, names_processes)
     return "\n".join(map(printable, lines))
 
 
@@ -40,7 +43,7 @@ def _with_article(name: str) -> str:
     return f"an {name}" if name[0] in "aeiou" else f"a {name}"
 
 
-def _explain_bad(bad: BadPart, model: Model) -> list[str]:
+def _explain_bad(bad: BadPart, model: Model, names_processes: bool) -> list[str]:
     """Return the lines that explain the smallest non-linearizable part of a history.
 
     They show its timeline, its longest valid order, and the operations that cannot come next.
@@ -51,16 +54,20 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
     unknown = [operation for operation in bad.operations if not operation.known]
     lists_unknown = len(unknown) > UNKNOWN_DRAWN
     count = len(known) if lists_unknown else len(bad.operations)
-    subject = "this one operation is" if count == 1 else f"these {count} operations are"
+    subject = f"these {count} operations{key_note} are"
+    if count == 1:
+        subject = f"this one operation{key_note} is"
     caveat = "" if bad.smallest else " (perhaps not the fewest: the search for them was cut short)"
-    lines = ["", f"{subject} enough{key_note}, whatever else happened before{caveat}:", ""]
+    lines = ["", f"{subject} enough, whatever else happened before{caveat}:", ""]
     shown = known if lists_unknown else bad.operations
     if len(shown) > SHOWN_MAX:
         end = max((culprit.invoked for culprit in bad.culprits), default=shown[-1].invoked)
         shown = tuple(operation for operation in shown if operation.invoked <= end)[-SHOWN_MAX:]
         lines.append(f"  (only the last {len(shown)} before the violation are shown)")
     if shown:
-        lines += _timeline(evolve(bad, operations=shown), model)
+        lines += _timeline(evolve(bad, operations=shown), model, names_processes)
+    if not lists_unknown and any(operation.repeats for operation in unknown):
+        lines.append("  (? marks an outcome that is unknown, or that makes no difference)")
     if lists_unknown:
         lines += [
             "",
@@ -80,10 +87,8 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
         lines.append("(an operation with the outcome ? may count twice, which only helps an order)")
     lines.append(f"then the value is {state},")
     for culprit in bad.culprits:
-        lines.append(
-            f"so that it cannot be: {_truncate(model.describe(culprit))} "
-            f"(process {culprit.process}, {culprit.where})"
-        )
+        place = f"process {culprit.process}, {culprit.where}" if names_processes else culprit.where
+        lines.append(f"so that it cannot be: {_truncate(model.describe(culprit))} ({place})")
     lines.append(
         f"in the whole history{key_note}, at most {bad.placed_of_all} of {bad.total} completed "
         "operations can be put in order before that"
@@ -91,7 +96,7 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
     return lines
 
 
-def _timeline(bad: BadPart, model: Model) -> list[str]:
+def _timeline(bad: BadPart, model: Model, names_processes: bool) -> list[str]:
     """Draw one line for each operation, with a bar from its invocation to its return."""
     positions = sorted(
         {operation.invoked for operation in bad.operations}
@@ -102,7 +107,9 @@ def _timeline(bad: BadPart, model: Model) -> list[str]:
         for index, position in enumerate(positions)
     }
     texts = [_truncate(model.describe(operation)) for operation in bad.operations]
-    processes = [f"process {operation.process}" for operation in bad.operations]
+    processes = [
+        f"process {operation.process}  " if names_processes else "" for operation in bad.operations
+    ]
     where_width = max(len(operation.where) for operation in bad.operations)
     text_width = max(map(len, texts))
     process_width = max(map(len, processes))
@@ -110,7 +117,7 @@ def _timeline(bad: BadPart, model: Model) -> list[str]:
     for operation, text, client in zip(bad.operations, texts, processes, strict=True):
         mark = "  ✗" if operation in bad.culprits else ""
         lines.append(
-            f"  {operation.where:<{where_width}}  {client:<{process_width}}  {text:<{text_width}}  "
+            f"  {operation.where:<{where_width}}  {client:<{process_width}}{text:<{text_width}}  "
             f"{_bar(operation, column):<{WIDTH}}{mark}".rstrip()
         )
     return lines

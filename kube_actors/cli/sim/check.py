@@ -25,7 +25,16 @@ _POLL_S, _GRACE_S = 0.05, 1.0
 _NOTHING_COMPLETED = "no operation completed with :ok, so there is nothing to check"
 MODELS = ("register", "cas-register", "key-value", "set", "append", "lock", "mutex")
 """The models whose histories must be linearizable."""
-_OTHER_MODELS = ("g-set", "g-counter", "pn-counter", "counter", "broadcast", "unique-ids", "log")
+_OTHER_MODELS = (
+    "g-set",
+    "g-counter",
+    "pn-counter",
+    "counter",
+    "broadcast",
+    "unique-ids",
+    "log",
+    "queue",
+)
 
 
 class _ModelChoice(click.Choice):  # type: ignore[type-arg]
@@ -96,7 +105,8 @@ def check(
     Transactions (:txn) over several keys need --model list-append. A HISTORY of - is standard
     input.
 
-    Exit codes: 0 valid, 1 a violation, 2 invalid history file, 3 unknown (out of time or memory).
+    Exit codes: 0 valid, 1 a violation, 2 invalid history file, 3 unknown (out of time or memory,
+    or a queue that was not drained).
     """
     expired = _budget(timeout_s, memory_mib)
     specification = _specification(model, initial, strict_cas=strict_cas)
@@ -187,19 +197,32 @@ class _Check(threading.Thread):
         anomaly = checker(calls)
         if anomaly is None and self._name in consistency.CONVERGENT:
             anomaly = checker(consistency.with_final_reads(calls))
-        if anomaly is None:
-            self.result = (
-                0,
-                f"valid for {self._name}: {len(calls):,} operations, {done:,} completed",
-            )
-        else:
+        counts = f"{len(calls):,} operations, {done:,} completed"
+        if anomaly is not None:
             self.result = 1, f"{anomaly.name}: {anomaly.text}"
+        elif self._name == "queue":
+            self.result = _queue_result(consistency.audit_queue(calls), counts)
+        else:
+            self.result = 0, f"valid for {self._name}: {counts}"
 
     def _note(self, model: "linearizability.Model", judgement: "linearizability.Judgement") -> None:
         from kube_actors.checkers.linearizability import Verdict, explain
 
         codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
         self.result = codes[judgement.verdict], explain(judgement, model)
+
+
+def _queue_result(audit: "consistency.QueueAudit", counts: str) -> tuple[int, str]:
+    """Return the exit code and the report for a queue without an anomaly."""
+    lines = [counts]
+    if audit.duplicated:
+        lines.append(f"duplicates, which are allowed: {len(audit.duplicated):,}")
+    if audit.excused:
+        lines.append(f"missing, but perhaps taken by unanswered dequeues: {len(audit.excused):,}")
+    if audit.is_drained:
+        return 0, "valid for queue: " + "\n".join(lines)
+    lines.append("no final dequeue or drain found the queue empty, so elements may have been lost")
+    return UNDECIDED_EXIT, "unknown: " + "\n".join(lines)
 
 
 def _specification(

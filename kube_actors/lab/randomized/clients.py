@@ -21,6 +21,8 @@ from kube_actors.workloads import Mix, is_register, workload_of
 __all__ = ["Clients", "Operation"]
 
 BACKOFF_S: Final = 0.01
+_DRAIN_STEP_S: Final = 0.001
+"""Lets time pass during a drain, even if every latency is 0."""
 _PROBES: Final = 20
 _QUIET_S: Final = 0.5
 _Result = TypeVar("_Result")
@@ -87,6 +89,8 @@ class Clients:
         """The name of what ``check`` checks, for the run's evidence."""
         name = self._workload.name or type(self._workload).__name__
         is_partial = not self._final and _guarded(self._workload.final_reads)
+        if self._final and self._is_undrained():
+            return f"{name} without a complete drain"
         return f"{name} without final reads" if is_partial else name
 
     def check(self) -> Violation | None:
@@ -114,18 +118,30 @@ class Clients:
         self._final = []
         for request in _guarded(self._workload.final_reads):
             for node in self._service.running():
-                client = self._setup.clients + len(self._final)
-                operation = self._send(client, node, evolve(request, id=len(self.operations) + 1))
-                operation.final = True
-                self._final.append(operation)
+                self._send_final(self._setup.clients + len(self._final), node, request)
         self._service.after(self._setup.timeout_s, self._end_round, pause_s)
+
+    def _send_final(self, client: int, node: int, request: Request, delay_s: float = 0.0) -> None:
+        operation = self._send(client, node, evolve(request, id=len(self.operations) + 1), delay_s)
+        operation.final = True
+        self._final.append(operation)
+
+    def _is_undrained(self) -> bool:
+        """Return True if the workload drains, and no final read of this round has returned None."""
+        return self._workload.drains and not any(
+            read.outcome == "ok" and read.result is None for read in self._final
+        )
 
     def _end_round(self, pause_s: float) -> None:
         """Retry failed final reads with exponential backoff while time remains, or end the run."""
         assert self._final_deadline_s is not None
         remaining_s = self._final_deadline_s - self._service.now_s
-        if remaining_s > 0 and (
-            self._missing_final_read() or is_violated(self._workload, self.order)
+        if self._workload.drains and not all(read.outcome for read in self._final):
+            self._service.after(self._setup.timeout_s, self._end_round, pause_s)
+        elif remaining_s > 0 and (
+            self._missing_final_read()
+            or self._is_undrained()
+            or is_violated(self._workload, self.order)
         ):
             self._service.after(min(pause_s, remaining_s), self._read_all_nodes, 2 * pause_s)
         else:
@@ -166,13 +182,13 @@ class Clients:
             )
         self._send(client, node, request)
 
-    def _send(self, client: int, node: int, request: Request) -> Operation:
+    def _send(self, client: int, node: int, request: Request, delay_s: float = 0.0) -> Operation:
         service = self._service
         operation = Operation(request, client, node, service.now_s)
         self.operations.append(operation)
         self.order.append(operation)
-        service.after(self._latency_s(client, node), service.request, node, request)
-        service.after(self._setup.timeout_s, self._complete, operation, "timeout", None)
+        service.after(delay_s + self._latency_s(client, node), service.request, node, request)
+        service.after(delay_s + self._setup.timeout_s, self._complete, operation, "timeout", None)
         return operation
 
     def _latency_s(self, client: int, node: int) -> float:
@@ -216,6 +232,10 @@ class Clients:
         operation.returned_s = self._service.now_s
         self.order.append(operation)
         if operation.final:
+            assert self._final_deadline_s is not None
+            has_more = self._workload.drains and outcome == "ok" and result is not None
+            if has_more and self._service.now_s < self._final_deadline_s:
+                self._send_final(operation.client, operation.node, request, _DRAIN_STEP_S)
             return
         _guarded(self._workload.on_outcome, operation.client, request, OUTCOMES[outcome], result)
         pause_s = self._setup.think_s(self._random)
