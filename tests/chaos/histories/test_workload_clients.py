@@ -157,7 +157,10 @@ def pods():
         status = {"phase": "Running", "podIP": address}
         return {"kind": "Pod", "metadata": metadata, "spec": {}, "status": status}
 
-    store = {"kind": "StatefulSet", "metadata": {"namespace": "default", "name": "store", "uid": "1"}}
+    store = {
+        "kind": "StatefulSet",
+        "metadata": {"namespace": "default", "name": "store", "uid": "1"},
+    }
     return {"pods": [pod(*each) for each in enumerate(ADDRESSES)], "statefulsets": [store]}
 
 

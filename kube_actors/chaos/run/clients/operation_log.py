@@ -36,6 +36,7 @@ class OperationLog:
         self._mix = Mix(KEYS, reads, _CAS if "cas" in functions else 0.0)
         self._ids, self._positions = count(1), count(1)
         self._earlier: list[Operation] = []
+        self._answered: set[int] = set()
         self.operations: list[Operation] = []
         self.is_disturbed = self._has_unknown_removal = False
         self._workload: Workload = _guarded(self._class, self._mix)
@@ -63,9 +64,15 @@ class OperationLog:
                 return request
 
     def _would_hide_loss(self, request: Request, client: int) -> bool:
-        """Each dequeue of unknown outcome excuses one lost element, so faults may meet only one."""
-        is_removal = self.drains and request.function == "dequeue"
-        return is_removal and self.is_disturbed and (client != 1 or self._has_unknown_removal)
+        """Each dequeue of unknown outcome excuses one lost element, so few may have that outcome.
+
+        Only a client whose last operation was answered dequeues, and faults meet one dequeue.
+        """
+        if self._class is not WORKLOADS["queue"] or request.function != "dequeue":
+            return False
+        if client not in self._answered:
+            return True
+        return self.is_disturbed and (client != 1 or self._has_unknown_removal)
 
     def final_reads(self) -> list[Request]:
         """Return the requests of a round of final reads."""
@@ -93,8 +100,10 @@ class OperationLog:
         )
         if not operation.final:
             _guarded(self._workload.on_outcome, operation.client, request, outcome, result)
-        if outcome == "info" and request.function == "dequeue":
-            self._has_unknown_removal = True
+        self._answered.add(operation.client)
+        if outcome == "info":
+            self._answered.remove(operation.client)
+            self._has_unknown_removal |= request.function == "dequeue"
         # Many libraries raise for a lock that is not held, so a client must not insist.
         is_lost_release = outcome == "info" and request.function == "release"
         if is_lost_release and isinstance(self._workload, LockWorkload):
