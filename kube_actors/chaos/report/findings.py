@@ -8,6 +8,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.judge import INVALID_HISTORY
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.dependencies import Dependency, find_dependencies
 from kube_actors.chaos.report.failed_checks import (
@@ -31,6 +32,8 @@ from kube_actors.chaos.report.summary import (
 
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
+_ANOMALY_LINES_MAX: Final = 12
+"""A longer anomaly is printed only with its run."""
 
 
 class FindingText(NamedTuple):
@@ -121,8 +124,10 @@ def _of_check(check: FailedCheck) -> FindingText:
     lines = []
     # Except beside a limit, a row's cause repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
-        text = without_log_lines(with_names(violation.text, run), run).partition("\n")[0]
+        text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
+        if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
+            lines += more
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]

@@ -312,7 +312,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if visit.pages:
             scheme = "HTTPS" if visit.uses_tls else "HTTP"
             yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
-        else:
+        elif not any(f"{name}:writes" in result.traffic for result in results):
             bare.append(service)
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)

@@ -1,4 +1,4 @@
-"""A workload's clients find a store's bug, and accuse no correct store. The stores are in memory."""
+"""A workload's clients find the bug of a store in memory, and accuse no correct store."""
 
 import json
 from collections import defaultdict, deque
@@ -96,8 +96,7 @@ class Forgetful(Store):
         self.values.clear()
         self.lists.clear()
         self.counter = 0
-        for _ in range(3):
-            self.queue.pop()
+        self.queue = deque(list(self.queue)[2:])
 
 
 class Redelivering(Store):
@@ -155,9 +154,16 @@ def pods():
         owner = {"kind": "StatefulSet", "name": "store", "controller": True, "uid": "1"}
         metadata = {"namespace": "default", "name": f"store-{number}", "ownerReferences": [owner]}
         status = {"phase": "Running", "podIP": address}
-        return {"kind": "Pod", "metadata": metadata, "spec": {}, "status": status}
+        return {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": metadata,
+            "spec": {},
+            "status": status,
+        }
 
     store = {
+        "apiVersion": "apps/v1",
         "kind": "StatefulSet",
         "metadata": {"namespace": "default", "name": "store", "uid": "1"},
     }
@@ -303,7 +309,6 @@ async def test_a_users_class_judges_its_own_or_the_files_workload(
 ):
     (tmp_path / "own.py").write_text(OWN_MODEL, encoding="utf-8")
     store = kind()
-    store.queue.extend(range(3))
     store.tick = lambda value: store.generate()
     clients = clients_of(store, f"{tmp_path}/own.py:{name}", functions=functions)
     await clients.begin(60)

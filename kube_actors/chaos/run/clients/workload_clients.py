@@ -26,6 +26,8 @@ _BURST_FAILURES: Final = 3
 _TURN_OPERATIONS_MAX: Final = 8
 _HOLD_S: Final = 0.02
 """The longest that a lock is usually held: time for the other clients to try it."""
+_DEADLOCK_S: Final = 1.2
+"""Longer than databases usually wait before they end a deadlock."""
 _NO_MEMBER: Final = Rejection("found no pod with an address")
 
 
@@ -67,7 +69,9 @@ class WorkloadClients:
         self._keepers = deque[_Client](maxlen=KEYS - 1)
         """The clients that keep a lock through the faults. One key is always left to the others."""
         self._stores: list[str] = []
-        self._members_before = self._turn = self._steps = 0
+        self._members_before = self._turn = self._steps = self._bursts = 0
+        self._updated = anyio.Event()
+        """Set, and replaced, whenever an update is answered."""
         self._wants_keeper = self._is_finishing = False
         self._rejections: dict[str, Rejection] = {}
         """Why the last operation of each kind did not succeed."""
@@ -160,6 +164,11 @@ class WorkloadClients:
         After a quick failure at one member, it tries the others, as a client with a list of
         servers does. While the regular clients hang in a burst, further clients take over.
         """
+        if self._bursts:
+            # The clients of a burst may wait for each other's locks, which is no outage.
+            with anyio.move_on_after(_DEADLOCK_S):
+                await self._updated.wait()
+                return ""
         if self._steps >= WRITERS:
             return TIMED_OUT
         self._steps += 1
@@ -221,9 +230,13 @@ class WorkloadClients:
                     if client in self._keepers or self._is_finishing != was_finishing:
                         return
 
-        async with anyio.create_task_group() as tasks:
-            for client in self._regulars:
-                tasks.start_soon(take_turns, client, self._is_finishing)
+        self._bursts += 1
+        try:
+            async with anyio.create_task_group() as tasks:
+                for client in self._regulars:
+                    tasks.start_soon(take_turns, client, self._is_finishing)
+        finally:
+            self._bursts -= 1
         return answering
 
     @asynccontextmanager
@@ -284,6 +297,9 @@ class WorkloadClients:
             client.rejection = Rejection(returned) if answer[0] == "info" else None
             if answer[0] != "ok":
                 self._rejections[request.function] = Rejection(returned)
+        if not (client.rejection or is_read(request)):
+            self._updated.set()
+            self._updated = anyio.Event()
         error_text = client.rejection.reason if client.rejection else ""
         self._log.complete(number, request, *answer, error_text, now_s())
         return answer
