@@ -39,5 +39,8 @@ PLOT = FileKind(
 )
 RUN_LOGS = FileKind("the logs of a chaos run", rb"# The logs of a chaos run: ")
 RUN_RECORD = FileKind("the record of a chaos run", rb"\x1f\x8b\x08\x08.{6}kube-actors-record")
+RUN_HISTORY = FileKind(
+    "the history of a chaos run", rb"\{:index 0, :time -?\d+, :process \d+, :type :invoke, :f "
+)
 LOG_DIGESTS = FileKind("a list of logs", rb"# The logs that kube-actors wrote")
 AUDIT_LOG = FileKind("an audit log", rb'.*"auditID"')

@@ -7,6 +7,7 @@ content.
 
 from kube_actors.campaign.report import campaign, html, junit, perfetto
 from kube_actors.campaign.report.page import (
+    Bar,
     Block,
     Code,
     Columns,
@@ -20,12 +21,14 @@ from kube_actors.campaign.report.page import (
     Report,
     Section,
     Series,
+    Swimlanes,
     Table,
     Text,
     Timeline,
 )
 
 __all__ = [
+    "Bar",
     "Block",
     "Code",
     "Columns",
@@ -39,6 +42,7 @@ __all__ = [
     "Report",
     "Section",
     "Series",
+    "Swimlanes",
     "Table",
     "Text",
     "Timeline",

@@ -23,7 +23,7 @@ from kube_actors.serialization import (
 
 Block: TypeAlias = (
     "str | Text | Links | Code | Log | Table | Grid | Timeline | Events | Columns | Section"
-    " | Finding"
+    " | Finding | Swimlanes"
 )
 """A part of a page. A string is a paragraph; an empty one is left out."""
 
@@ -125,6 +125,26 @@ class Timeline:
     def share(self, at_s: float) -> float:
         """Return where a time is on the axis, from 0 to 1."""
         return min(max((at_s - self.begin_s) / (max(self.end_s, 1) - self.begin_s), 0), 1)
+
+
+@frozen
+class Bar:
+    """A labelled bar of ``Swimlanes`` between two ticks, by index; an ``end`` of None is open."""
+
+    begin: int
+    end: int | None
+    text: str
+    note: str = ""
+    tone: str = "operation"
+
+
+@frozen
+class Swimlanes:
+    """Named lanes of bars, over evenly spaced ``ticks``."""
+
+    title: str
+    ticks: Sequence[str]
+    lanes: Mapping[str, Sequence[Bar]]
 
 
 @frozen

@@ -20,6 +20,7 @@ from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
 from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.report.findings import FindingText, findings_of
+from kube_actors.chaos.report.history import history_blocks, save_history
 from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
 from kube_actors.chaos.report.names import finding_with_names, run_title
 from kube_actors.chaos.report.phrases import seconds
@@ -80,7 +81,7 @@ def write_report(
     is_out_of_time: bool = False,
     error: str = "",
 ) -> Path:
-    """Write ``report.html``, ``junit.xml``, each run's logs and record, and the remedies.
+    """Write ``report.html``, ``junit.xml``, each run's logs, record and history, and the remedies.
 
     ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
     the verdict, if remedies were tried, and ``name`` the application's. A test that is not complete
@@ -92,7 +93,7 @@ def write_report(
         f"seed {key}" if isinstance(key, int) else key: text for key, text in replays.items()
     }
     anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
-    _write_records(results, directory)
+    histories = _write_run_files(results, directory)
     cells: list[Sequence[str | Text]] = [
         (*line[:2], Text(line[2], href=f"#{anchors[group[0].result.name]}"), *line[3:])
         for group, line in zip(folded(rows), table(rows), strict=True)
@@ -120,7 +121,8 @@ def write_report(
             title = f"{run_title(result)}: {'failed' if found else 'passed'}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
             anchor = anchors[result.name]
-            parts = [found or "", *about_run, *_observations(result, directory, anchor)]
+            parts = [found or "", *about_run, *history_blocks(result, histories[result.name])]
+            parts += _observations(result, directory, anchor)
             is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
             blocks.append(Section(title, parts, anchor, not is_open, "failed" if found else ""))
     verdict, is_green = headline(results, rows, is_complete=is_complete)
@@ -139,10 +141,14 @@ def write_report(
     return page
 
 
-def _write_records(results: Sequence[Result], directory: Path) -> None:
+def _write_run_files(results: Sequence[Result], directory: Path) -> dict[str, str]:
+    """Save the records and the histories; return the name of each history's file by its run."""
+    histories = {}
     for number, result in enumerate(results):
         if result.record:
             write_record(directory / f"run-{number}.json.gz", result.record)
+        histories[result.name] = save_history(result, number, directory)
+    return histories
 
 
 def _finding_sections(
@@ -205,8 +211,9 @@ def _remaining_runs(error: str, *, is_out_of_time: bool) -> junit.Case:
 
 
 def _gravity(result: Result) -> tuple[bool, bool]:
-    """Sort lost data first, and then other failures."""
-    return not (result.writes and result.writes.lost), result.violation is None
+    """Sort lost data and anomalies first, and then other failures."""
+    is_wrong = (result.writes and result.writes.lost) or (result.history and result.history.anomaly)
+    return not is_wrong, result.violation is None
 
 
 def _overview(results: Sequence[Result], rows: Sequence[Row], anchors: Mapping[str, str]) -> Table:

@@ -27,7 +27,7 @@ def timeline_of(result: Result) -> Timeline:
         if points and result.writes and name != "API":  # The load ends before the final reads.
             points.append((points[-1][0] + 1, 0))
         series.append(Series(title, points, errors))
-    lanes = [*_write_lane(result), *list(_pod_lanes(result))[:_LANES_MAX]]
+    lanes = [*_anomaly_lane(result), *_write_lane(result), *list(_pod_lanes(result))[:_LANES_MAX]]
     begin_s = max(min((write.sent_s for write in result.sent), default=0), -_BEFORE_S_MAX)
     return Timeline(result.end_s, named_faults(result), series, lanes, min(begin_s, 0))
 
@@ -38,6 +38,12 @@ def _steps(traffic: Traffic) -> list[tuple[float, float]]:
     return [
         (at, counts.get(at, 0)) for at in times if not at or counts.get(at) != counts.get(at - 1)
     ]
+
+
+def _anomaly_lane(result: Result) -> Iterator[Lane]:
+    if result.history and (anomaly := result.history.anomaly) and anomaly.calls:
+        marks = {"failed": [call.began_s for call in anomaly.calls]}
+        yield Lane("The operations of the anomaly (red)", marks=marks)
 
 
 def _write_lane(result: Result) -> Iterator[Lane]:
@@ -54,11 +60,12 @@ def _write_lane(result: Result) -> Iterator[Lane]:
 
 
 def _pod_lanes(result: Result) -> Iterator[Lane]:
-    """Yield a lane for each member of a group and, if writes were checked, for the other pods."""
+    """Yield a lane for each member of a group and, if data was checked, for the other pods."""
     primaries = {group.members[0] for group in result.groups[:1]}
     primaries |= {group.members[0] for group in result.groups if len(group.workloads) == 1}
+    checks_data = result.writes or result.history
     grouped = [name for group in result.groups for name in group.workloads]
-    for workload in dict.fromkeys([*grouped, *(result.pods if result.writes else ())]):
+    for workload in dict.fromkeys([*grouped, *(result.pods if checks_data else ())]):
         changes = result.pods.get(workload, [])
         for name in sorted({pod.name for _, pods in changes for pod in pods}):
             states = [

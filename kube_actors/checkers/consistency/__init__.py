@@ -17,6 +17,7 @@ from kube_actors.checkers.consistency.convergence import (
     check_set,
     with_final_reads,
 )
+from kube_actors.checkers.consistency.drawing import describe_call
 from kube_actors.checkers.consistency.identifiers import check_unique
 from kube_actors.checkers.consistency.list_append import LEVELS, check_list_append
 from kube_actors.checkers.consistency.log import check_log
@@ -31,6 +32,7 @@ __all__ = [
     "Call",
     "QueueAudit",
     "audit_queue",
+    "describe_call",
     "pair_events",
     "with_final_reads",
     "write_history",

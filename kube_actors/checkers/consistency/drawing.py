@@ -1,6 +1,7 @@
-"""Draws a dependency cycle between transactions as text, with the evidence for each edge."""
+"""Draws calls as text: one call with its outcome, or a cycle with the evidence for each edge."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 from kube_actors.checkers.consistency.calls import Anomaly, Call, brief
 from kube_actors.checkers.consistency.cycles import Edge
@@ -26,11 +27,28 @@ def draw_cycle(name: str, history: Sequence[Call], cycle: Sequence[Edge]) -> Ano
     return Anomaly(name, "\n".join(lines), tuple(history[edge.source] for edge in edges))
 
 
-def _describe(call: Call) -> str:
+def describe_call(call: Call) -> str:
+    """Return a call's request and outcome, such as ``read on key 1 → 5``."""
+    outcome = {"fail": " → failed", "info": " → unknown"}.get(call.outcome, "")
+    if call.function == "txn":
+        with suppress(TypeError, ValueError):  # A user's workload may have other transactions.
+            return _steps(call) + outcome
+    if call.outcome == "ok":
+        returns_nothing = call.result is None and call.value is not None
+        outcome = " → ok" if returns_nothing or call.result is True else f" → {brief(call.result)}"
+    argument = "" if call.value is None else f" {brief(call.value)}"
+    key = "" if call.key in (None, 0) else f" on key {brief(call.key)}"
+    return f"{'final ' if call.final else ''}{call.function}{argument}{key}{outcome}"
+
+
+def _steps(call: Call) -> str:
     steps = call.result if call.outcome == "ok" else call.value
-    text = ", ".join(" ".join([name, *map(brief, arguments)]) for name, *arguments in steps)
+    return ", ".join(" ".join([name, *map(brief, arguments)]) for name, *arguments in steps)
+
+
+def _describe(call: Call) -> str:
     suffix = "" if call.outcome == "ok" else ", unanswered"
-    return f"({call.where}{suffix}): {text}"
+    return f"({call.where}{suffix}): {_steps(call)}"
 
 
 def _reason(edge: Edge, source: str, target: str) -> str:

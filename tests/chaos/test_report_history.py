@@ -1,0 +1,62 @@
+"""The page draws the operations of an anomaly beside the faults, and links the history."""
+
+import re
+import zlib
+
+from attrs import evolve
+
+from kube_actors import chaos
+from kube_actors.chaos.judge import HistoryAudit
+from kube_actors.chaos.report import history_name
+from kube_actors.chaos.search import conclude
+from kube_actors.checkers.consistency import Anomaly, Call, write_history
+from tests.chaos.judge.records import PLAN, record
+
+CALLS = (
+    Call(0, "write", 1, 2, 0, "client 0 at a", "ok", None, 2, began_s=0.5, ended_s=0.502),
+    Call(1, "write", 2, 2, 1, "client 1 at b", began_s=0.501, ended_s=1.5),
+    Call(1, "read", None, 2, 3, "client 1 at b", "ok", "<b>", 4, began_s=90, ended_s=90.001),
+)
+
+
+def results_with(anomaly, calls=CALLS):
+    run = evolve(
+        conclude(PLAN, record(seed=1)),
+        history=HistoryAudit("register", 2, 0, 1, 1, anomaly),
+        history_file=zlib.compress(write_history(calls).encode()),
+    )
+    return [conclude(PLAN, record()), run]
+
+
+def test_an_anomaly_is_drawn_in_the_order_of_its_events_and_its_run_comes_first(tmp_path):
+    results = results_with(Anomaly("linearizability", "first\n<second>", CALLS))
+    page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
+    drawing = re.search(r'<svg class="swimlanes".*?</svg>', page, re.DOTALL)[0]
+    ticks = re.findall(r">([\d.]+) s</text>", drawing)
+    assert ticks == ["0.500", "0.501", "0.502", "1.000", "9.000", "90.000", "90.001"]
+    assert re.findall(r'<rect class="(\w+)"', drawing) == [
+        "fault",
+        "operation",
+        "open",
+        "operation",
+    ]
+    assert "read on key 2 → &#39;&lt;b&gt;&#39; (client 1 at b)" in drawing
+    assert "<pre>first\n&lt;second&gt;</pre>" in page
+    assert "The operations of the anomaly (red)" in page
+    assert page.index("seed 1: ") < page.index("seed 0: ")
+
+
+def test_a_history_replaces_an_earlier_history_but_no_other_file(tmp_path):
+    results = results_with(None)
+    assert [history_name(result, number) for number, result in enumerate(results)] == [
+        "",
+        "run-1.edn",
+    ]
+    for _ in range(2):
+        page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
+    assert 'href="run-1.edn"' in page
+    assert (tmp_path / "run-1.edn").read_text("utf-8") == write_history(CALLS)
+    (tmp_path / "run-1.edn").write_text("{:my :notes}")
+    page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
+    assert 'href="run-1.kube-actors.edn"' in page
+    assert (tmp_path / "run-1.edn").read_text("utf-8") == "{:my :notes}"
