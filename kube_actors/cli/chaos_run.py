@@ -263,10 +263,10 @@ class _Test:
 
     def _print(self, result: "Result") -> None:
         """Print the run that was added last."""
-        replay = ""
+        replay, number = "", len(self.results) - 1
         if result.violation:
-            replay = self._commands.replay(result, len(self.results) - 1, result.schedule)
-        echo(*self._log.lines(result, replay))
+            replay = self._commands.replay(result, number, result.schedule)
+        echo(*self._log.lines(result, replay, self._commands.check_history(result, number)))
 
     def write_report(self) -> Path | None:
         """Write the report of the runs so far, if one is wanted, and return its page."""

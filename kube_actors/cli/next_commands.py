@@ -117,6 +117,21 @@ class Commands:
         self.replays[result.name] = command
         return command
 
+    def check_history(self, result: "Result", number: int) -> str:
+        """Save a history that is not valid, and return the command that checks it; else ""."""
+        from kube_actors.chaos.report import save_history
+        from kube_actors.workloads import WORKLOADS, model_of
+
+        audit, report = result.history, self._campaign.report
+        if audit is None or not (audit.anomaly or audit.doubt):
+            return ""
+        directory = report or self._temporary("")
+        path = directory / save_history(result, number, directory)
+        if report is None:
+            self._needed.add(path)
+        model = model_of(WORKLOADS[audit.model]) if audit.model in WORKLOADS else audit.model
+        return shlex.join(["kube-actors", "sim", "check", str(path), "--model", model])
+
     def next_step(self, results: "Sequence[Result]", rows: "Sequence[Row]") -> Step | None:
         """Return the replay of the worst failure, or else this command with a useful option."""
         from kube_actors import chaos

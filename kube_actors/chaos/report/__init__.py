@@ -3,7 +3,7 @@
 All outputs are made from one ``Result`` for each run. Nothing here decides whether a run passes.
 """
 
-from kube_actors.chaos.report.history import history_name
+from kube_actors.chaos.report.history_page import save_history
 from kube_actors.chaos.report.names import run_title
 from kube_actors.chaos.report.page import finding_of, total_evidence, write_report
 from kube_actors.chaos.report.remedies import Remedy, as_written
@@ -39,7 +39,7 @@ __all__ = [
     "exemptions_of",
     "finding_of",
     "headline",
-    "history_name",
+    "save_history",
     "outages",
     "patches_of",
     "remarks",

@@ -20,7 +20,7 @@ from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
 from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.report.findings import FindingText, findings_of
-from kube_actors.chaos.report.history import history_blocks, save_history
+from kube_actors.chaos.report.history_page import history_blocks, save_history
 from kube_actors.chaos.report.logs import log_block, log_file, quoted_block
 from kube_actors.chaos.report.names import finding_with_names, run_title
 from kube_actors.chaos.report.phrases import seconds

@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
+from kube_actors.chaos.report.audits import summarize_operations
 from kube_actors.chaos.report.dependencies import find_dependencies, untested_stores
 from kube_actors.chaos.report.failed_checks import failed_checks
-from kube_actors.chaos.report.histories import summarize_operations
 from kube_actors.chaos.report.names import run_title, short_object, with_names
 from kube_actors.chaos.report.phrases import (
     counted,

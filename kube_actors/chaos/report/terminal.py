@@ -47,8 +47,12 @@ class RunLog:
         self._first_runs: dict[tuple[str, ...], str] = {}
         self._crashed: set[CrashKey] = set()
 
-    def lines(self, result: Result, replay: str) -> list[str]:
-        """Return the lines of a run. ``replay`` is the command that repeats it, if it failed."""
+    def lines(self, result: Result, replay: str, check: str = "") -> list[str]:
+        """Return the lines of a run.
+
+        If it failed, ``replay`` is the command that repeats it, and ``check`` the command that
+        judges its saved history again.
+        """
         outcome = "passed"
         if result.violation:
             outcome = "FAILED"
@@ -57,6 +61,7 @@ class RunLog:
         if not result.group:
             outcome += f" after {counted(len(result.injected), 'fault')} in {result.end_s:.0f} s"
         lines = [f"{run_title(result)}: {outcome}", *self._failure(result, replay)]
+        lines += [f"history: {check}"] if check else []
         lines += (f"  {text}" for text in run_notes(result, known_crashes=self._crashed))
         self._crashed |= {crash_key(crash) for crash in result.crashes if crash.seen_s >= 0}
         if down := outages(result):

@@ -58,9 +58,9 @@ from kube_actors.chaos.record import (
     Unloaded,
     UnreadWorkload,
 )
+from kube_actors.chaos.report.audits import compressed_history, describe_audit
 from kube_actors.chaos.report.causes import describe_state, why_not_ready
 from kube_actors.chaos.report.hazards import find_hazards
-from kube_actors.chaos.report.histories import compressed_history, describe_audit
 from kube_actors.chaos.report.phrases import (
     describe_crash,
     describe_reads,

@@ -201,7 +201,7 @@ class ChaosRun(ApplicationRun):
         steps: list[Callable[[], Awaitable[None]]] = []
         if self.injections and has_members(entry.fault):
             steps.append(partial(self._survey.measure, writer.burst))
-        if self._plan.real_time and entry.fault.name in _CRASHES:
+        if self._plan.real_time and entry.fault.name in _CRASHES and isinstance(writer, Writer):
             steps.append(partial(writer.burst, _LAST_WRITES))
         if self._plan.client:
             steps.insert(0, partial(writer.overlap, keeps_lock=True))

@@ -15,17 +15,12 @@ _CALLS_MAX: Final = 20
 _FAULTS_MAX: Final = 6
 
 
-def history_name(result: Result, number: int) -> str:
-    """Return the file name of the history of the run with this index; "" if it has no history."""
-    return f"run-{number}.edn" if result.history_file else ""
-
-
 def save_history(result: Result, number: int, directory: Path) -> str:
     """Write a run's history, and return the name that the file got, or "". Raises OutputError."""
-    if not (name := history_name(result, number)):
+    if not result.history_file:
         return ""
-    content = zlib.decompress(result.history_file)
-    return write_attachment(directory / name, content, output_kinds.RUN_HISTORY).name
+    content, path = zlib.decompress(result.history_file), directory / f"run-{number}.edn"
+    return write_attachment(path, content, output_kinds.RUN_HISTORY).name
 
 
 def history_blocks(result: Result, file_name: str) -> Iterator[Block]:
