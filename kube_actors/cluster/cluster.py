@@ -545,7 +545,11 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         programs = self._last_run("network").programs
         return list(programs.refusals.found.values()) if programs else []
 
-    def simulated_packets(self) -> Counter[tuple[str, str]]:
-        """Return the packets that programs have sent so far, by source and destination address."""
-        programs = self._last_run("network").programs
-        return programs.packets.copy() if programs else Counter()
+    def simulated_packets(self, *, first_only: bool = False) -> Counter[tuple[str, str]]:
+        """Return the packets that programs have sent so far, by source and destination address.
+
+        ``first_only`` counts only the first packet of each connection.
+        """
+        if not (programs := self._last_run("network").programs):
+            return Counter()
+        return (programs.flows if first_only else programs.packets).copy()

@@ -45,6 +45,7 @@ from kube_actors.faults.application import (
     IoFault,
     IoMistake,
     RolloutRestart,
+    ScaleDown,
 )
 from kube_actors.faults.builtin import (
     ApiRule,
@@ -251,6 +252,7 @@ __all__ = [
     "ResidualDelay",
     "ResidualLatency",
     "RolloutRestart",
+    "ScaleDown",
     "RunSetup",
     "SYSTEMS",
     "SaveSnapshot",

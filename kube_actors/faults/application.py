@@ -55,6 +55,14 @@ class RolloutRestart(TargetedFault):
     """Replace a workload's pods by its update strategy, as ``kubectl rollout restart`` does."""
 
 
+@register("scale-down", "operation", ("deployment", "statefulset"), _CLUSTER)
+@frozen
+class ScaleDown(TargetedFault):
+    """Lower a workload's replicas, as ``kubectl scale`` does; healing scales it up again."""
+
+    by: int = field(default=1, metadata=about("The number of replicas to remove.", 1, 1e6))
+
+
 @frozen
 class DnsFault(TargetedFault):
     """Base class of faults in a pod's DNS lookups."""

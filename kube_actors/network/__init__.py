@@ -12,7 +12,7 @@ from kube_actors._base.compat_hooks import export_moved_names
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
-from kube_actors.network.packet_counts import start_counting, stop_counting
+from kube_actors.network.packet_counts import count_connections, start_counting, stop_counting
 from kube_actors.network.tools import NoNetwork, describe_host_network
 from kube_actors.network.veth_link import tether
 
@@ -25,6 +25,7 @@ else:
     )
 
 __all__ = [
+    "count_connections",
     "start_counting",
     "stop_counting",
     "Interceptor",

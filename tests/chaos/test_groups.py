@@ -2,13 +2,24 @@
 
 from contextlib import closing, suppress
 from itertools import combinations, product
+from pathlib import Path
 from random import Random
 
 import pytest
 from attrs import evolve
 
 from kube_actors import chaos, faults
-from kube_actors.chaos.plan import Application, Limits, combination, find_groups, is_spent, sweep
+from kube_actors.chaos.plan import (
+    API,
+    CLIENTS,
+    Application,
+    ClientFile,
+    Limits,
+    combination,
+    find_groups,
+    is_spent,
+    sweep,
+)
 from kube_actors.chaos.plan import with_members as resolved
 from kube_actors.chaos.plan.groups import ranked
 from tests.chaos.judge.records import REQUESTS
@@ -16,6 +27,7 @@ from tests.chaos.test_verdict import app as manifests_of
 
 REAL = chaos.Plan([], real_time=True, requests=REQUESTS)
 POSSIBLE = {"partition", "pause"}
+AHEAD = "crash of the primary of db while it is ahead"
 
 
 def objects_of(kind="StatefulSet", **workloads):
@@ -93,7 +105,7 @@ def test_only_faults_that_leave_a_majority_are_held_to_the_limits(size):
     assert len({each.title for each in experiments}) == len(experiments)
     stopped = set()
     for experiment in experiments[1:]:
-        (entry,) = experiment.schedule.entries
+        entry = experiment.schedule.entries[0]
         sides = [side.split(",") for side in resolved(entry.fault, app, packets).targets]
         if entry.fault.name == "partition":
             assert len(sides) == 2
@@ -114,11 +126,99 @@ def test_short_faults_that_lose_data_come_first_and_some_partitions_outlast_two_
     experiments = sweep(REAL, app, (), POSSIBLE, 0, groups)
     titles = [each.title for each in experiments]
     split = "partition of the primary of db from its peers"
-    assert titles[:3] == ["power cut of all nodes", split, f"{split} for 2 min"]
+    assert titles[:4] == ["power cut of all nodes", split, AHEAD, f"{split} for 2 min"]
     entries = [each.schedule.entries[0] for each in experiments]
     assert sum(e.fault.name == "partition" and e.for_s > 120 for e in entries) == 2
     names = [entry.fault.name for entry in entries if (entry.for_s or 0) < 400]
     assert max(names.index("container-exit"), names.index("pause")) < names.index("drain")
+
+
+def dials(sources, destinations):
+    def full(name):
+        return name if name == API else f"pod/default/{name}"
+
+    return {(full(one), full(other)) for one, other in product(sources, destinations)}
+
+
+@pytest.mark.parametrize("size", [2, 3])
+@pytest.mark.parametrize("elector", ["the API", "etcd", "watch"])
+def test_the_primary_is_cut_off_from_its_electors_but_not_from_its_clients(elector, size):
+    app = application(db=(size, "db"), etcd=(3, "etcd"), watch=(3, "watch"), web=(2, "web"))
+    members, clients = pods("db", size), pods("web", 2)
+    packets = talk(product(clients, members)) | talk(product(["db-0"], members[1:]), 50)
+    packets |= talk([("web-0", "db-0")], 200)
+    dialled, cut = dials(clients, [*members, API]), pods(elector, 3)
+    if elector == "the API":
+        dialled |= dials(members, [API])
+    elif elector == "etcd":  # Each member uses a single pod of it.
+        packets |= talk(combinations(cut, 2)) | talk(product(members, cut[:1]))
+        dialled |= dials(members, cut[:1])
+    else:  # Monitors dial the members, as clients do.
+        packets |= talk(combinations(cut, 2)) | talk(product(members, cut))
+        dialled |= dials(cut, members)
+    groups = find_groups(app, packets, packets, dialled)
+    found = {each.title: each for each in sweep(REAL, app, (), POSSIBLE, 0, groups)}
+    (entry,) = found[
+        f"partition of the primary of db from its peers and {elector}"
+    ].schedule.entries
+    near, far = (set(side.split(",")) for side in resolved(entry.fault, app, packets).targets)
+    electors = {API} if elector == "the API" else {f"pod/default/{name}" for name in cut}
+    assert near == {"pod/default/db-0"}
+    assert far == {f"pod/default/{name}" for name in members[1:]} | electors
+    assert "partition of the primary of db and watch from its peers" not in found
+
+
+def test_a_workload_that_passes_the_writes_on_is_no_dependency():
+    app = application(db=(2, "db"), web=(2, "web"))
+    packets = talk(combinations([*pods("db", 2), *pods("web", 2)], 2))
+    dialled = dials(pods("db", 2), pods("web", 2))
+    assert find_groups(app, packets, packets, dialled)[0].dependencies == (
+        "statefulset/default/web",
+    )
+    packets["pod/default/web-0", CLIENTS] = 30
+    assert find_groups(app, packets, packets, dialled)[0].dependencies == ()
+
+
+def test_a_primary_that_is_ahead_stays_cut_off_for_as_long_as_it_is_down():
+    app, _, groups = group_of(2)
+    (found,) = (each for each in sweep(REAL, app, (), POSSIBLE, 0, groups) if each.title == AHEAD)
+    partition, crash = found.schedule.entries
+    assert crash.fault == faults.PodFailure(partition.fault.targets[0])
+    assert crash.at_s >= partition.at_s + 5
+    assert crash.for_s > 60
+    assert crash.end_s == pytest.approx(partition.end_s)
+    without_data = sweep(evolve(REAL, requests=None), app, (), POSSIBLE, 0, groups)
+    assert AHEAD not in [each.title for each in without_data]
+
+
+@pytest.mark.parametrize(
+    ("workload", "wanted", "possible", "count"),
+    [
+        ("lock", (), {"clock-skew"}, 4),
+        ("lock", (), POSSIBLE, 0),
+        ("", (), {"clock-skew"}, 0),
+        ("", ("clock-skew",), {"clock-skew"}, 4),
+    ],
+)
+def test_clocks_jump_only_under_a_workload_or_on_request(workload, wanted, possible, count):
+    app, _, groups = group_of(3)
+    plan = evolve(REAL, client=ClientFile(Path("client.py"), workload=workload), faults=wanted)
+    injected = [
+        each.schedule.entries[0].fault for each in sweep(plan, app, (), possible, 0, groups)
+    ]
+    jumps = {(each.targets, each.offset_s > 0) for each in injected if each.name == "clock-skew"}
+    assert len(jumps) == count
+
+
+@pytest.mark.parametrize("wanted", [(), ("operation",), ("scale-down",)])
+def test_a_group_is_scaled_down_only_if_the_fault_is_named(wanted):
+    app, _, groups = group_of(3)
+    plan = evolve(REAL, faults=wanted)
+    swept = [each.schedule for each in sweep(plan, app, (), POSSIBLE, 0, groups)]
+    seeded = [combination(plan, seed, app, 1, (), POSSIBLE, groups) for seed in range(10)]
+    for schedules in (swept, seeded):
+        names = {entry.fault.name for each in schedules for entry in each.entries}
+        assert ("scale-down" in names) == ("scale-down" in wanted)
 
 
 @pytest.mark.parametrize("limits", [Limits(), Limits(outage_s=30)])

@@ -37,6 +37,8 @@ from kube_actors.chaos.plan.experiments import (
     sweep,
 )
 from kube_actors.chaos.plan.groups import (
+    API,
+    CLIENTS,
     Group,
     Packets,
     find_groups,
@@ -96,6 +98,8 @@ __all__ = [
     "read_client",
     "ClientFile",
     "WriteCheck",
+    "API",
+    "CLIENTS",
     "Group",
     "Packets",
     "find_groups",

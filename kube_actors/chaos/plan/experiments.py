@@ -34,6 +34,8 @@ _NODES_LOST_S: Final = 60.0
 _MASTERS_DOWN_S: Final = 5.0
 _MEMBERS_MAX: Final = 5
 _STORE_S: Final = 30.0
+_SCALED_S: Final = 60.0
+"""Outlasts the default grace period of the pod that goes."""
 _PAST_LIMIT_S: Final = 10.0
 _SIMULATED: Final = ("partition", "pause")
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
@@ -47,6 +49,16 @@ def _zones(app: Application) -> list[str]:
 
 def _runs_program(workload: Workload, scripted: Collection[str]) -> bool:
     return any(found["image"] not in scripted for found in workload.pods[0]["spec"]["containers"])
+
+
+def _scalable(app: Application, wanted: Collection[str]) -> list[str]:
+    """Return the workloads to scale down: none unless asked, since few systems promise to cope."""
+    return [
+        name
+        for name, workload in app.workloads.items()
+        if workload.kind in ("Deployment", "StatefulSet") and workload.replicas > 1
+        if "scale-down" in wanted
+    ]
 
 
 def _has_volume(workload: Workload) -> bool:
@@ -137,6 +149,8 @@ def sweep(
         for group, targets in (("node", app.hosts), ("zone", _zones(app))):
             yield from ((group, faults.Kill(t), kill_duration_s(plan, random)) for t in targets)
         yield from (("drain", faults.Drain(n), jitter(drain_s, random, 1)) for n in app.hosts)
+        for name in _scalable(app, plan.faults):
+            yield f"scale-down {name}", faults.ScaleDown(name), jitter(_SCALED_S, random)
         for name, workload in app.workloads.items():
             if can_roll(workload.object):
                 yield f"rollout {name}", faults.RolloutRestart(name), None
@@ -161,7 +175,7 @@ def sweep(
     found[:0] = group_experiments(plan, app, groups, possible, random)
     if plan.real_time:
         checks_data = plan.write_check is not None
-        found.sort(key=lambda each: urgency(each.schedule.entries[0], checks_data=checks_data))
+        found.sort(key=lambda each: urgency(each.schedule, checks_data=checks_data))
     return [
         experiment
         for experiment in found
@@ -286,6 +300,8 @@ def combination(
     """
     random, wanted, duration_s = Random(f"{seed}/application"), plan.faults, plan.duration_s
     aimed = _Aim(app, scripted, random).generators(real_pod_faults if plan.real_time else None)
+    if scalable := _scalable(app, wanted):
+        aimed = {**aimed, "scale-down": lambda: faults.ScaleDown(random.choice(scalable))}
     selectors, hosts = _replaceable(app)
     nodes = tuple(node.removeprefix("node/") for node in hosts or app.zones)
     topology = Topology(masters, nodes, tuple(selectors))
@@ -308,7 +324,7 @@ def combination(
         for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
         entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
     possible = real_pod_faults if plan.real_time else _SIMULATED
-    return Schedule([*entries, *group_entries(plan, seed, groups, possible)])
+    return Schedule([*entries, *group_entries(plan, seed, app, groups, possible)])
 
 
 def _require_known(wanted: Collection[str], possible: list[str]) -> None:

@@ -1,17 +1,17 @@
 """The faults that break replicated systems, aimed at the members of a group by their rank. Pure.
 
-The targets and the shapes of partitions are Jepsen's. Whoever is not in the group, such as a
-client, still reaches both sides of a partition.
+The targets and the shapes of partitions are Jepsen's. Whoever is neither in the group nor one of
+its dependencies, such as a client, still reaches both sides of a partition.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from random import Random
 from typing import Final, NamedTuple
 
 from kube_actors import faults
 from kube_actors.chaos.plan.application import Application, state_of
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
-from kube_actors.chaos.plan.groups import Group
+from kube_actors.chaos.plan.groups import API, Group
 from kube_actors.chaos.plan.plan import Plan
 from kube_actors.faults import Entry, Fault, Schedule
 
@@ -21,6 +21,11 @@ _FAILOVER_S: Final = 45.0
 _BRIDGE_S: Final = 61.0
 _LONG_S: Final = 130.0
 """Outlasts a timeout of two minutes."""
+_AHEAD_S: Final = 10.0
+"""For how long a primary takes writes that its replicas miss, before it crashes."""
+_DOWN_S: Final = 75.0
+"""Outlasts a lease of a minute and the election after it."""
+_JUMP_S: Final = 120.0
 
 
 class GroupFault(NamedTuple):
@@ -36,10 +41,14 @@ class GroupFault(NamedTuple):
     stopped: int = 0
 
 
-def _all_faults(group: Group) -> list[GroupFault]:
+def _name_of(workloads: Iterable[str]) -> str:
+    return " and ".join("the API" if w == API else w.rpartition("/")[2] for w in workloads)
+
+
+def _all_faults(group: Group, app: Application) -> list[GroupFault]:
     """Return the partitions between a group's members, and crashes, power cuts and pauses."""
-    name = " and ".join(workload.rpartition("/")[2] for workload in group.workloads)
-    found = [*_partitions(group, name)]
+    name = _name_of(group.workloads)
+    found = [*_partitions(group, name, app)]
     size = len(group.members)
     for role, first, last in _targets(size):
         target, count = group.selector(first, last), last - first + 1
@@ -69,11 +78,15 @@ def _targets(size: int) -> Iterator[tuple[str, int, int]]:
     yield "all members", 1, size
 
 
-def _partitions(group: Group, name: str) -> Iterator[GroupFault]:
+def _partitions(group: Group, name: str, app: Application) -> Iterator[GroupFault]:
     size, ranks = len(group.members), group.selector
     primary = [ranks(1), ranks(2, size)]
+    # A primary that still reaches whatever elected it may keep its role, and then loses nothing.
+    electors = [_all_pods(dependency, app) for dependency in group.dependencies]
+    deposed = [ranks(1), ",".join((ranks(2, size), *electors))]
+    others = _name_of(("its peers", *group.dependencies))
     shapes = [
-        (f"the primary of {name} from its peers", primary, _FAILOVER_S),
+        (f"the primary of {name} from {others}", deposed, _FAILOVER_S),
         (f"the primary of {name} from its peers for 2 min", primary, _LONG_S),
     ]
     if size > 2:
@@ -90,11 +103,18 @@ def _partitions(group: Group, name: str) -> Iterator[GroupFault]:
     yield GroupFault(f"one-way partition of the primary of {name}", one_way, _FAILOVER_S, size > 2)
 
 
+def _all_pods(dependency: str, app: Application) -> str:
+    """Return a dependency's selector. Labels would not do, since they may match a member too."""
+    if dependency == API:
+        return API
+    return Group((dependency,), ()).selector(1, len(app.workloads[dependency].pods))
+
+
 def group_experiments(
     plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
 ) -> Iterator[Experiment]:
     """Yield a power cut of all nodes if there is data to lose, and the faults of each group."""
-    chosen = [(each, group) for group in groups for each in _possible(group, groups, possible)]
+    chosen = [(each, group) for group in groups for each in _possible(group, groups, app, possible)]
     cuts_all = bool(plan.write_check and plan.real_time and app.hosts)
     if cuts_all:
         everything = GroupFault(
@@ -112,23 +132,67 @@ def group_experiments(
             continue
         entry = Entry(jitter(0.5, random, 1), each.fault, each.for_s and jitter(each.for_s, random))
         yield Experiment(each.title, Schedule([entry]), not each.is_servable, each.title)
+    for group in groups:
+        # A union of groups has no primary of its own.
+        if _parts(group, groups):
+            continue
+        if plan.write_check and "partition" in possible:
+            yield _crash_while_ahead(group, random)
+        if "clock-skew" in possible and (plan.workload or "clock-skew" in plan.faults):
+            yield from _clock_jumps(group, random)
+
+
+def _crash_while_ahead(group: Group, random: Random) -> Experiment:
+    """Let the primary take writes without its replicas, and then keep it down until one leads."""
+    size, primary = len(group.members), group.selector(1)
+    begin_s, down_s = jitter(0.5, random, 1), jitter(_DOWN_S, random)
+    # The partition stays, or the kernel would deliver what the dead process had left to send.
+    partition = faults.Partition([primary, group.selector(2, size)])
+    entries = [
+        Entry(begin_s, partition, round(_AHEAD_S + down_s, 2)),
+        Entry(round(begin_s + _AHEAD_S, 2), faults.PodFailure(primary), down_s),
+    ]
+    title = f"crash of the primary of {_name_of(group.workloads)} while it is ahead"
+    return Experiment(title, Schedule(entries), size <= 2, title)
+
+
+def _clock_jumps(group: Group, random: Random) -> Iterator[Experiment]:
+    for role, rank in (("the primary", 1), ("one member", len(group.members))):
+        for direction, offset_s in (("forward", _JUMP_S), ("backward", -_JUMP_S)):
+            fault = faults.ClockSkew(group.selector(rank), offset_s)
+            entry = Entry(jitter(0.5, random, 1), fault, jitter(_FAILOVER_S, random))
+            title = f"{direction} clock jump of {role} of {_name_of(group.workloads)}"
+            yield Experiment(title, Schedule([entry]), title=title)
+
+
+def _parts(group: Group, groups: Sequence[Group]) -> list[Group]:
+    return [other for other in groups if set(other.workloads) < set(group.workloads)]
 
 
 def _possible(
-    group: Group, groups: Sequence[Group], possible: Collection[str]
+    group: Group, groups: Sequence[Group], app: Application, possible: Collection[str]
 ) -> Iterator[GroupFault]:
     """Yield those that reach the pods. A union gets only partitions, unless it is one store."""
-    has_parts = any(set(other.workloads) < set(group.workloads) for other in groups)
+    parts = _parts(group, groups)
     is_stateful = all(name.startswith("statefulset/") for name in group.workloads)
-    is_store = len(group.workloads) == 1 or (is_stateful and not has_parts)
-    for each in _all_faults(group):
+    is_store = len(group.workloads) == 1 or (is_stateful and not parts)
+    found = _all_faults(group, app)
+    if any(_has_same_failover(group, part) for part in parts):
+        del found[0]
+    for each in found:
         name = each.fault.name
         if name in ("kill", "container-exit", *possible) and (name == "partition" or is_store):
             yield each
 
 
+def _has_same_failover(union: Group, part: Group) -> bool:
+    """Check whether the first partitions of both groups cut the same pod off from the same rest."""
+    rest = {*part.workloads, *part.dependencies} == {*union.workloads, *union.dependencies}
+    return rest and part.members[0] == union.members[0]
+
+
 def group_entries(
-    plan: Plan, seed: int, groups: Sequence[Group], possible: Collection[str]
+    plan: Plan, seed: int, app: Application, groups: Sequence[Group], possible: Collection[str]
 ) -> Iterator[Entry]:
     """Yield two faults of each group. Under a limit, only such as a system can serve through."""
     random = Random(f"{seed}/groups")
@@ -136,7 +200,7 @@ def group_entries(
     for group in groups:
         found = [
             each
-            for each in _possible(group, groups, possible)
+            for each in _possible(group, groups, app, possible)
             if is_wanted(each.fault.name, plan.faults) and (each.is_servable or not is_limited)
         ]
         for each in random.sample(found, min(2, len(found))):

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import combinations, product
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from attrs import evolve
 
@@ -13,14 +13,22 @@ from kube_actors.faults import Fault, Selector, UnknownTarget, parse_selectors
 
 Packets = Mapping[tuple[str, str], int]
 """The number of packets by the names of the pod that sent them, and of the one that got them."""
+CLIENTS: Final = ""
+"""In ``Packets``, the clients outside the cluster."""
+API: Final = "master/*"
+"""The Kubernetes API, as a group's dependency and as the target of a fault."""
 _CLEAR_PACKETS, _CLEAR_LEAD = 15, 1.2
 
 
 class Group(NamedTuple):
-    """Workloads whose pods talk to each other, and those pods, the primary first."""
+    """Workloads whose pods talk to each other, and those pods, the primary first.
+
+    Its ``dependencies`` may take part in electing the primary: other workloads, and ``API``.
+    """
 
     workloads: tuple[str, ...]
     members: tuple[str, ...]
+    dependencies: tuple[str, ...] = ()
 
     def selector(self, first: int, last: int = 0) -> str:
         """Return the target selector of the members with these ranks, which begin at 1."""
@@ -44,12 +52,18 @@ def ranked(pods: Collection[str], packets: Packets) -> tuple[str, ...]:
     return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))
 
 
-def find_groups(app: Application, ever: Packets, lately: Packets) -> tuple[Group, ...]:
+def find_groups(
+    app: Application, ever: Packets, lately: Packets, dialled: Collection[tuple[str, str]] = ()
+) -> tuple[Group, ...]:
     """Return the groups that the packets since the start show, ranked by those of ``lately``.
 
     Each workload whose pods talk to each other is one. So are, together, workloads that talk and
     run one image, as a primary and its replicas do, and groups in which every pod of one talks to
     every pod of the other, as monitors do with a store. A mere client of a group is not in it.
+
+    A group depends on what its pods have ``dialled``, such as an etcd or the API, and on its
+    monitors: other groups whose every pod talks to every member, as sentinels do. A workload that
+    lately answered clients is no dependency, since their writes may pass through it.
     """
 
     def pods_of(unit: Iterable[str]) -> list[str]:
@@ -72,7 +86,20 @@ def find_groups(app: Application, ever: Packets, lately: Packets) -> tuple[Group
     units = _components([*alone, *alike])
     meshes = [(*one, *other) for one, other in combinations(units, 2) if all(links(one, other))]
     found = dict.fromkeys([*alone, *_components([*units, *meshes])])
-    return tuple(Group(unit, ranked(pods_of(unit), lately)) for unit in found)
+
+    def dependencies(unit: tuple[str, ...]) -> tuple[str, ...]:
+        members = pods_of(unit)
+        servers = {server for pod, server in dialled if pod in members}
+        needed = [API] if API in servers else []
+        for name in app.workloads:
+            pods = pods_of([name])
+            is_monitor = (name,) in alone and all(links(unit, [name]))
+            is_front = sum(lately.get((pod, CLIENTS), 0) for pod in pods) >= _CLEAR_PACKETS
+            if name not in unit and not is_front and (is_monitor or servers.intersection(pods)):
+                needed.append(name)
+        return tuple(needed)
+
+    return tuple(Group(unit, ranked(pods_of(unit), lately), dependencies(unit)) for unit in found)
 
 
 def find_links(

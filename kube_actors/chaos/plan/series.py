@@ -12,22 +12,23 @@ from kube_actors.chaos.plan.application import (
     replica_counts,
     state_of,
 )
-from kube_actors.faults import Entry, Fault, Schedule, parse_selectors
+from kube_actors.faults import Fault, Schedule, parse_selectors
 
 _SHORT_S: Final = 15.0
 _MEDIUM_S: Final = 50.0
 _LONG_S: Final = 130.0
 """By then, a dead node has been noticed, and the programs' own timeouts have passed."""
 _ROUTINE: Final = ("rollout-restart", "pod-kill")
-_KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill")
+_KEEPS_PODS: Final = ("container-exit", "partition", "pause", "kill", "clock-skew")
 
 
-def urgency(entry: Entry, *, checks_data: bool) -> tuple[int, int]:
+def urgency(schedule: Schedule, *, checks_data: bool) -> tuple[int, int]:
     """Return a key by which faults that are short, and likely to lose data, come first.
 
     Faults that move pods come last, since a fault of a node needs a new start after them. But if
     no data is checked, the routine faults that every application meets come before all others.
     """
+    entry, *later = schedule.entries
     name, for_s = entry.fault.name, entry.for_s or 0
     if name in _ROUTINE and not checks_data:
         return -1, _ROUTINE.index(name)
@@ -39,6 +40,8 @@ def urgency(entry: Entry, *, checks_data: bool) -> tuple[int, int]:
     if for_s <= _SHORT_S:
         return 2, 0
     is_split = len(sides) > 1
+    if is_split and later:  # A crash during a partition.
+        return 1, 0
     if for_s <= _MEDIUM_S:
         return (1, 0) if is_split and not getattr(entry.fault, "one_way", False) else (3, 0)
     # Some systems give up on their primary only after a minute or more.

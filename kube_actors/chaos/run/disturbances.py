@@ -6,7 +6,7 @@ from typing import Final
 from kube_actors.chaos.plan import READY, Objects, state_of
 from kube_actors.cluster.faults import FaultHandle
 
-_GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown")
+_GRACEFUL: Final = ("rollout-restart", "pod-kill", "drain", "shutdown", "scale-down")
 """The faults that do nothing but stop pods, which the pods' states then show."""
 
 

@@ -1,6 +1,5 @@
 """What faults can do to a cluster's real pods, and the volumes with which a kill is a power cut."""
 
-import platform
 from collections.abc import Iterator, Sequence
 from typing import Final, Literal
 
@@ -14,7 +13,7 @@ from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, Plan, na
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, NodeSpec, PodNetworkName, PreferPrivate
-from kube_actors.host import has_other_ids, is_real_root, mapping_command
+from kube_actors.host import has_other_ids, is_real_root, mapping_command, shifting_obstacle
 from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
@@ -54,7 +53,7 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
     if nodes and cluster.wiring.fabric is not None:
         names |= {"partition", "loss", "delay"}
     if nodes and all(node.runtime != "cri" for node in nodes):
-        names |= {"pause", "clock-skew"} if platform.machine() == "x86_64" else {"pause"}
+        names |= {"pause"} if shifting_obstacle() else {"pause", "clock-skew"}
     return frozenset(names)
 
 

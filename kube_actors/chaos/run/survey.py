@@ -1,4 +1,4 @@
-"""Counts the packets between pods, which show who replicates to whom."""
+"""Counts the packets between pods, which show who replicates to whom, and who needs whom."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -6,11 +6,10 @@ from typing import Final
 
 import anyio
 
-from kube_actors.chaos.plan import Application, Objects, Packets, name_of
+from kube_actors.chaos.plan import API, CLIENTS, Application, Objects, Packets, name_of
 from kube_actors.cluster import Cluster
-from kube_actors.network import start_counting, stop_counting
+from kube_actors.network import count_connections, start_counting, stop_counting
 
-_CLIENTS: Final = ""
 _QUIET_S: Final = 5.0
 _ECHO_S: Final = 0.2
 """The time for asynchronous replication to follow a write."""
@@ -22,11 +21,14 @@ class Survey:
     Attributes:
         ever: The packets of the start and of every ``measure``.
         lately: Those of the last ``measure``.
+        dialled: The pairs of a pod and the pod, or the API, to which it has opened a connection.
     """
 
     def __init__(self, cluster: Cluster, objects: Callable[[], Objects]) -> None:
         self._nodes, self._objects = list(cluster.wiring.nodes.values()), objects
         self._simulated, self._counted = cluster.simulated_packets, Counter[tuple[str, str]]()
+        self._api_address = cluster.wiring.plan.api_address
+        self.dialled: set[tuple[str, str]] = set()
         self.ever = Counter[tuple[str, str]]()
         self.lately: Packets = {}
 
@@ -48,11 +50,20 @@ class Survey:
         self.lately = await self._collect()
 
     async def _collect(self) -> Packets:
+        connections = await count_connections(self._nodes) + self._simulated(first_only=True)
         counts = await stop_counting(self._nodes) + (self._simulated() - self._counted)
         pods = self._objects().get("pods", ())
         live = (pod for pod in pods if pod["status"].get("phase") == "Running")
         names = {pod["status"].get("podIP"): name_of(pod) for pod in live}
-        names |= {node.fabric.address: _CLIENTS for node in self._nodes}
+        # Real pods reach the API at the address from which the clients come.
+        routers = [node.fabric.address for node in self._nodes]
+        servers = names | dict.fromkeys((self._api_address, *routers), API)
+        self.dialled.update(
+            (names[source], servers[destination])
+            for source, destination in connections
+            if source in names and destination in servers
+        )
+        names |= dict.fromkeys(routers, CLIENTS)
         packets = {
             (names[source], names[destination]): count
             for (source, destination), count in counts.items()
@@ -66,7 +77,7 @@ class Survey:
 
         def answers(name: str) -> int:
             pods = map(name_of, app.workloads[name].pods)
-            return sum(self.lately.get((pod, _CLIENTS), 0) for pod in pods)
+            return sum(self.lately.get((pod, CLIENTS), 0) for pod in pods)
 
         workload = max(app.workloads, key=answers)
         services = [name for name, behind in app.services.items() if workload in behind]

@@ -89,6 +89,7 @@ class DerivedMethods(Generic[H_co]):
     pod_failure = _Method(kinds.PodFailure)
     drain = _Method(kinds.Drain)
     rollout_restart = _Method(kinds.RolloutRestart)
+    scale_down = _Method(kinds.ScaleDown)
 
     if not TYPE_CHECKING:
 

@@ -28,6 +28,7 @@ _UNITS: Final = {
     "pull-failure": "pulls",
     "drain": "pods",
     "rollout-restart": "workloads",
+    "scale-down": "workloads",
 }
 """What a handle counts, by the fault's name or else its group."""
 
@@ -65,7 +66,7 @@ class FaultHandle(_HealedOnExit):
         began_s: The event loop's time at its injection.
         for_s: Its duration; None if it lasts until healed.
         active: True until it is healed or over.
-        error: Why the API rejected a ``pod-kill``, ``drain`` or ``rollout-restart``; else empty.
+        error: Why the API rejected a ``pod-kill`` or an operation, such as ``drain``; else empty.
         affected: How many ``unit`` it has affected so far.
         is_counted: False if ``affected`` misses effects, such as those in other processes.
         warnings: What it cannot reach, and at its end whether it affected nothing.

@@ -43,7 +43,7 @@ from kube_actors.faults import (
     OomKill,
     Partition,
     PodFailure,
-    RolloutRestart,
+    ScaleDown,
     Selector,
     Target,
     TargetedFault,
@@ -309,11 +309,16 @@ class Injector:
         return {f"{kind}/{entry.namespace}/{entry.name}": entry for entry in entries}
 
     def _workload_obstacle(self, fault: Fault, name: str) -> str:
-        spec = self._workloads(name.partition("/")[0])[name].decode()["spec"]
-        if not isinstance(fault, RolloutRestart):
+        kind = name.partition("/")[0]
+        spec = self._workloads(kind)[name].decode()["spec"]
+        if kind not in fault.spec.targets:
             labels = ",".join(map("=".join, (spec["selector"].get("matchLabels") or {}).items()))
             pods = f"; its pods are pod/{name.split('/')[1]}/*[{labels}]" if labels else ""
             return f"it applies to a {' or '.join(fault.spec.targets)}{pods}"
+        if isinstance(fault, ScaleDown):
+            return (
+                f"its replicas are only {spec['replicas']}" if spec["replicas"] < fault.by else ""
+            )
         return "it is paused; resume its rollout first" if spec.get("paused") else ""
 
     def _parts(self, fault: Fault) -> list[Target]:

@@ -1,4 +1,4 @@
-"""Faults that an administrator causes through the API: pod deletion, drain and rollout restart."""
+"""Faults that an administrator causes through the API: deletion, drain, rollout and scaling."""
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
@@ -15,9 +15,9 @@ from kube_actors.client import Client
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
 from kube_actors.cluster.faults.pods import cached
-from kube_actors.faults import Drain, PodKill, RolloutRestart
+from kube_actors.faults import Drain, PodKill, RolloutRestart, ScaleDown
 
-OPERATIONS: Final = (PodKill, Drain, RolloutRestart)
+OPERATIONS: Final = (PodKill, Drain, RolloutRestart, ScaleDown)
 _RETRY_S: Final = 1.0
 _EVICTION_RETRY_S: Final = 5.0
 _GONE: Final = (404, 409)
@@ -33,6 +33,9 @@ class Operations:
         self._tasks, self._client, self._machines, self._clock = tasks, client, machines, clock
         self._drains: list[FaultHandle] = []
         self._cordoned: set[str] = set()
+        self._scalings: list[FaultHandle] = []
+        self._replicas: dict[str, int] = {}
+        """What each workload that is scaled down had before."""
         self._locks: dict[str, anyio.Lock] = defaultdict(anyio.Lock)
 
     def start(self, handle: FaultHandle, pods: Mapping[str, Object]) -> None:
@@ -41,6 +44,11 @@ class Operations:
             handle.pending = dict.fromkeys(self._evictable(handle), "")
             self._drains.append(handle)
             self._tasks.start_soon(self._drain, handle)
+            return
+        if isinstance(handle.fault, ScaleDown):
+            self._scalings.append(handle)
+            for name in handle.targets:
+                self._tasks.start_soon(self._scale, handle, name)
             return
         for name in handle.targets:
             if isinstance(handle.fault, PodKill):
@@ -73,6 +81,37 @@ class Operations:
         except StatusError as error:
             handle.error = f"{name} was not restarted: {error}"
         handle.discard(name)
+
+    async def _scale(self, handle: FaultHandle, name: str) -> None:
+        async def update() -> None:
+            async with self._locks[name]:
+                await _retry(partial(self._update_replicas, name))
+
+        try:
+            await update()
+            handle.affected += name in self._replicas
+            await handle.ended()
+            self._scalings = [each for each in self._scalings if each.active]
+            await update()
+        except StatusError as error:
+            self._replicas.pop(name, None)
+            handle.error = f"{name} was not scaled: {error}"
+            handle.heal()
+
+    async def _update_replicas(self, name: str) -> None:
+        """Take from a workload what all active faults ask for. Repeating this changes nothing."""
+        kind, namespace, workload = name.split("/")
+        active = (each.fault for each in self._scalings if name in each.remaining)
+        removed = sum(fault.by for fault in active if isinstance(fault, ScaleDown))
+        if name not in self._replicas:
+            if not removed:
+                return
+            found = await self._client.get(f"{kind}s", workload, namespace)
+            self._replicas[name] = found["spec"]["replicas"]
+        patch = {"spec": {"replicas": max(self._replicas[name] - removed, 0)}}
+        await self._client.patch(f"{kind}s", workload, patch, namespace)
+        if not removed:
+            del self._replicas[name]
 
     async def _drain(self, handle: FaultHandle) -> None:
         await self._update_cordons(handle)

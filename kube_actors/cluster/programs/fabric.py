@@ -51,6 +51,8 @@ class ClusterFabric(Fabric):
         self._dns_faults = dns_faults
         self.packets = Counter[tuple[str, str]]()
         """The number of packets so far, by the IP addresses of their source and destination."""
+        self.flows = Counter[tuple[str, str]]()
+        """The number of flows so far, by the IP addresses of their first packet."""
         self._objects, self._links, self._masters, self._random = objects, links, masters, random
         self._names = Names(objects, plan.dns_address)
         self._api, self._services = (plan.api_address, API_PORT), ip_network(plan.services)
@@ -99,6 +101,7 @@ class ClusterFabric(Fabric):
         """Return where a new flow really goes. None drops its packet, and an OSError refuses it."""
         assert isinstance(source, ClusterHost)
         if to == self._api:
+            self.flows[source.ip, to[0]] += 1
             return self._route_to_api(source, protocol)
         hosts, frontend = source.network.hosts, Frontend(*to, protocol)
         dialled = hosts.get(self._primary(to[0]))
@@ -115,7 +118,10 @@ class ClusterFabric(Fabric):
         if not isinstance(target := hosts.get(to[0]), ClusterHost):
             self._note_scripted(source, self._objects.pod_at(to[0]), to[1])
             return self._route_to_absent(source, protocol, to)
-        return to if self._is_allowed(source, target, protocol, to[1]) else None
+        if not self._is_allowed(source, target, protocol, to[1]):
+            return None
+        self.flows[source.ip, target.ip] += 1
+        return to
 
     def note_refusal(self, source: Host, to: Endpoint) -> None:
         """Record the refusal if the port is that of a scripted container beside a program."""

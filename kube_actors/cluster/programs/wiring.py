@@ -96,6 +96,7 @@ class ProgramWiring:
             lambda image: self.programs.of(image) is not None,
         )
         self.refusals, self.packets = fabric.refusals, fabric.packets
+        self.flows = fabric.flows
         self._network = Network(
             system.timers, fabric, TrafficFaults(faults, system.network, chance)
         )

@@ -1,4 +1,4 @@
-"""Drains and rollout restarts behave as kubectl's."""
+"""Drains, rollout restarts and scaling behave as kubectl's."""
 
 import anyio
 import pytest
@@ -55,3 +55,23 @@ async def test_rollout_restart_rejects_unknown_and_paused_deployments():
         await cluster.client.patch("deployments", "subject", {"spec": {"paused": True}}, "default")
         with pytest.raises(UnsupportedFault, match="it is paused"):
             cluster.faults.rollout_restart("deployment/default/subject")
+
+
+async def test_overlapping_scale_downs_add_up_and_healing_restores_the_replicas():
+    async def replicas():
+        await anyio.sleep(1)
+        return (await cluster.client.get("deployments", "subject", "default"))["spec"]["replicas"]
+
+    deployment = workload()
+    deployment["spec"]["replicas"] = 4
+    async with running(deployment) as (cluster, _):
+        with pytest.raises(UnsupportedFault, match="its replicas are only 4"):
+            cluster.faults.scale_down("deployment/subject", by=5)
+        first = cluster.faults.scale_down("deployment/subject")
+        second = cluster.faults.scale_down("deployment/subject", by=2)
+        assert await replicas() == 1
+        first.heal()
+        assert await replicas() == 2
+        second.heal()
+        assert await replicas() == 4
+        assert (first.affected, first.warnings) == (1, [])

@@ -103,11 +103,12 @@ async def test_faults_on_the_control_plane_have_their_effect(masters):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("controller", ["StatefulSet", "DaemonSet"])
+@pytest.mark.parametrize("controller", ["Deployment", "StatefulSet", "DaemonSet"])
 async def test_faults_on_other_workloads_have_their_effect(controller):
-    (row,) = (row for row in ROWS if row.target == controller.lower())
+    rows = [row for row in ROWS if row.target == controller.lower() and "any" in row.cells]
+    assert rows
     async with simulated_world("scripted", controller=controller) as world:
-        await check(world, row, row.cells["any"])
+        await check_all(world, rows, "any")
 
 
 async def test_every_combination_without_a_row_is_rejected_by_name():

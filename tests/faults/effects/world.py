@@ -148,6 +148,9 @@ class World:
         uid = (await self._pod()).get("metadata", {}).get("uid")
         return "replaced" if self._changed("uid", uid) else "ok"
 
+    async def pods(self):
+        return "ok" if await self._pod() else "none"
+
     async def container(self):
         found = await self._pod()
         status = found["status"]["containerStatuses"][0]

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from kube_actors.chaos.plan import READY, REQUEST_S, TERMINATING, PodState, count_ready
 from kube_actors.chaos.record import Hit, PodTimeline, Record
 
-GRACEFUL: Final = ("rollout-restart", "drain")
+GRACEFUL: Final = ("rollout-restart", "drain", "scale-down")
 """The faults that delete pods with their grace period."""
 LAG_S: Final = 1.0
 _NOTICE_S: Final = 10.0
