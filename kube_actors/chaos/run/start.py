@@ -85,6 +85,7 @@ class ApplicationRun(ClusterRun[Record]):
         self._notes: list[Note] = []
         self._timelines, self._logs = Timelines(), Logs()
         self._writer: Writer | None = None
+        self._has_prepared = False
         self._placement: Placement | None = None
         cluster = Cluster(**self._cluster_arguments()) if plan.real_time else None
         is_real = cluster and real_nodes(cluster)
@@ -286,7 +287,7 @@ class ApplicationRun(ClusterRun[Record]):
         app = self._record.application
 
         def groups() -> tuple[Group, ...]:
-            found = find_groups(app, survey.ever, survey.lately)
+            found = find_groups(app, survey.ever, survey.lately, survey.dialled)
             # The Python programs of one application often share an image, without being replicas.
             return tuple(g for g in found if self._plan.real_time or len(g.workloads) == 1)
 
@@ -296,7 +297,13 @@ class ApplicationRun(ClusterRun[Record]):
         if writer:
             if self._plan.client and not self._load.has_targets:
                 writer.subject = survey.written_to(app)
+            if not self._has_prepared:
+                behind = app.services.get(writer.subject, (writer.subject,))
+                pods = sum(len(app.workloads[name].pods) for name in behind)
+                is_round_robin = not self._plan.client
+                await self._load.standbys.learn(writer.write, pods, is_round_robin=is_round_robin)
             writer.restart_clock()
+        self._has_prepared = True
 
     def _stop_for(self, problem: Problem, obj: str, waited_s: float | None = None) -> None:
         if self._record.stop is None:
@@ -310,7 +317,10 @@ class ApplicationRun(ClusterRun[Record]):
 
     async def _settle(self, checks: Sequence[Check]) -> None:
         async def problem() -> tuple[Problem, str] | None:
-            return self._problem(checks)
+            if found := self._problem(checks):
+                return found
+            refusing = await self._load.refusing()
+            return refusing and (RequestsFail(refusing[0]), refusing[1])
 
         timeout_s = self._plan.recover_s
         if found := await settle(problem, timeout_s=timeout_s, stable_s=_STABLE_S):

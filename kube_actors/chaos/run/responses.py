@@ -1,0 +1,81 @@
+"""The responses to the load of one target, and whether they are again as before the faults."""
+
+import math
+from collections import Counter, deque
+from typing import Final
+
+import anyio
+from attrs import Factory, define
+
+from kube_actors.chaos.plan import Page
+from kube_actors.chaos.record import Failure
+from kube_actors.chaos.run.visits import Answer
+
+_SERVER_ERROR: Final = "got status 5"
+_BAD_REQUEST: Final = 400
+_OVERDUE: Final = 1.5
+
+
+@define
+class Responses:
+    """What the requests to one target have got.
+
+    Attributes:
+        is_partial: True if some endpoints did not answer before the faults.
+        failed: The failed requests of this run, by number.
+        timings: The requests of a probe or a writer, as (time, latency, succeeded).
+        declined: The number of requests in which only the page of a pod's probe failed.
+        changes: The number of requests with another response than usual, by the difference.
+        has_changed: For each page that has given its usual response, whether its latest differed.
+        lost_pages: The pages that no longer work but give no server error, and what they give.
+    """
+
+    is_partial: bool = False
+    failed: dict[int, Failure] = Factory(dict)
+    timings: list[tuple[float, float, bool]] = Factory(list)
+    declined: int = 0
+    changes: Counter[str] = Factory(Counter)
+    has_changed: dict[str, bool] = Factory(dict)
+    lost_pages: dict[str, str] = Factory(dict)
+    _failed_s: float = -math.inf
+    _reason: str = ""
+    _errors_s: deque[float] = Factory(lambda: deque(maxlen=2))
+    """The times of the last server errors that followed a success."""
+
+    def for_next_run(self) -> "Responses":
+        """Return what stays true when the requests so far are forgotten."""
+        return Responses(self.is_partial, has_changed=self.has_changed, lost_pages=self.lost_pages)
+
+    def add_failure(self, number: int, failure: Failure, usual_streak: int) -> None:
+        """Note a failed request. The healthy target fails up to ``usual_streak`` in a row so."""
+        self.failed[number] = failure
+        now_s = anyio.current_time()
+        is_server_error = failure.reason.startswith(_SERVER_ERROR) and not usual_streak
+        if is_server_error and number - 1 not in self.failed:
+            self._errors_s.append(now_s)
+        if self.is_partial:
+            usual_streak = max(usual_streak, failure.endpoints - 1)
+        if all(earlier in self.failed for earlier in range(number - usual_streak, number)):
+            self._failed_s, self._reason = now_s, failure.reason
+
+    def compare(self, page: Page, answer: Answer) -> str:
+        """Note a page's response, and return how it differs from the usual response, or ""."""
+        change = page.change(answer.status, answer.path)
+        # A page that never gives its first response again may put a token into its path.
+        if change and page.path not in self.has_changed and answer.status < _BAD_REQUEST:
+            return ""
+        self.has_changed[page.path] = bool(change)
+        self.lost_pages.pop(page.path, None)
+        if page.is_lost(answer.status, answer.path):
+            self.lost_pages[page.path] = change
+        return change
+
+    def recent_failure(self, within_s: float, changed_s: float) -> str:
+        """Return the reason of the latest unusual failure if it is recent, or "".
+
+        Server errors that recur while nothing has changed since ``changed_s``, as from one dead
+        connection in a pool, are over only once the next error is overdue.
+        """
+        if len(self._errors_s) == 2 and self._errors_s[0] > changed_s:
+            within_s += _OVERDUE * (self._errors_s[1] - self._errors_s[0])
+        return self._reason if anyio.current_time() - self._failed_s < within_s else ""

@@ -1,0 +1,85 @@
+"""Compares the share of writes that a system with standbys accepts before and after the faults.
+
+Only the share is compared, since another pod may have become the primary, and since the pod that a
+client file reaches through a Service is not known.
+"""
+
+import math
+from collections.abc import Awaitable, Callable, Collection
+from typing import Final
+
+import anyio
+
+from kube_actors.chaos.record import UNANSWERED
+
+Write = Callable[[], Awaitable[str]]
+"""Writes once, and returns why that failed, or ""."""
+
+_IN_TURN: Final = (1, 10)
+_AT_RANDOM: Final = (8, 60)
+"""The writes for each pod that show whether any pod refuses them, and how many pods do."""
+_PODS_MAX: Final = 5
+"""A sample grows no further, so among more pods, one more standby may go unnoticed."""
+_SAMPLE_S: Final = 60.0
+_RETRY_S: Final = 30.0
+_CHANCE: Final = 1e-4
+"""A streak of refusals that the healthy system has less often than this is a failure."""
+
+
+class Standbys:
+    """The refusals of writes that a system gave before any fault. At first it knows of none."""
+
+    def __init__(self) -> None:
+        self._reasons: Collection[str] = ()
+        self._write: Write | None = None
+        self._size = self._streak = 0
+        self._share_min = 0.0
+        self._due_s = math.inf
+        self._shortfall = ""
+
+    async def learn(self, write: Write, pods: int, *, is_round_robin: bool) -> None:
+        """Find out how many writes are refused, if they are spread over several pods."""
+        pilot, per_pod = _IN_TURN if is_round_robin else _AT_RANDOM
+        if pods < 2 or not any(map(_is_refusal, await _sample(write, pilot * pods))):
+            return
+        pods = min(pods, _PODS_MAX)
+        outcomes = await _sample(write, per_pod * pods)
+        share = outcomes.count("") / len(outcomes)
+        if 0 < share < 1:
+            self._write, self._size = write, per_pod * pods
+            self._reasons = set(filter(_is_refusal, outcomes))
+            # Halfway to the share of a system in which one more pod refuses.
+            self._share_min = max(share - 0.5 / pods, share / 2)
+            self._streak = math.ceil(math.log(_CHANCE) / math.log(1 - share))
+
+    def usual_streak(self, reason: str) -> int:
+        """Return how many writes in a row the healthy system may fail for a reason."""
+        return self._streak if reason in self._reasons else 0
+
+    def doubt(self) -> None:
+        """Note a fault, after which the share must be measured again."""
+        self._due_s = -math.inf
+
+    async def shortfall(self) -> str:
+        """Return how the writes fare worse than before the faults, or "". This may write."""
+        if self._write and anyio.current_time() >= self._due_s:
+            outcomes = await _sample(self._write, self._size)
+            self._due_s, self._shortfall = math.inf, ""
+            if outcomes.count("") < self._share_min * len(outcomes):
+                reason = next(filter(None, reversed(outcomes)))
+                self._shortfall = f"{reason} more often than before the faults"
+                self._due_s = anyio.current_time() + _RETRY_S
+        return self._shortfall
+
+
+def _is_refusal(reason: str) -> bool:
+    return bool(reason) and reason not in UNANSWERED
+
+
+async def _sample(write: Write, size: int) -> list[str]:
+    """Write without a pause, and return each outcome. Slow writes cut the sample short."""
+    outcomes: list[str] = []
+    deadline_s = anyio.current_time() + _SAMPLE_S
+    while len(outcomes) < size and anyio.current_time() < deadline_s:
+        outcomes.append(await write())
+    return outcomes
