@@ -7,7 +7,6 @@ from attrs import evolve
 
 from kube_actors import chaos
 from kube_actors.chaos.judge import HistoryAudit
-from kube_actors.chaos.report import history_name
 from kube_actors.chaos.search import conclude
 from kube_actors.checkers.consistency import Anomaly, Call, write_history
 from tests.chaos.judge.records import PLAN, record
@@ -48,13 +47,10 @@ def test_an_anomaly_is_drawn_in_the_order_of_its_events_and_its_run_comes_first(
 
 def test_a_history_replaces_an_earlier_history_but_no_other_file(tmp_path):
     results = results_with(None)
-    assert [history_name(result, number) for number, result in enumerate(results)] == [
-        "",
-        "run-1.edn",
-    ]
     for _ in range(2):
         page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
     assert 'href="run-1.edn"' in page
+    assert not (tmp_path / "run-0.edn").exists()
     assert (tmp_path / "run-1.edn").read_text("utf-8") == write_history(CALLS)
     (tmp_path / "run-1.edn").write_text("{:my :notes}")
     page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")

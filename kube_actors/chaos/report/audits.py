@@ -6,7 +6,7 @@ from typing import Final
 
 from kube_actors.chaos.judge import HistoryAudit, calls_of
 from kube_actors.chaos.record import OperationHistory
-from kube_actors.checkers.consistency import Anomaly, write_history
+from kube_actors.checkers.consistency import LEVELS, Anomaly, write_history
 
 _LONG_HOLD_S: Final = 1.0
 
@@ -15,9 +15,12 @@ def describe_audit(audit: HistoryAudit) -> str:
     """Return the anomaly of a history, or why the history proves nothing."""
     if (anomaly := audit.anomaly) is None:
         return f"the history is neither valid nor invalid for {audit.model}: {audit.doubt}"
-    text = f"{anomaly.name}, which {audit.model} forbids: {anomaly.text}"
-    if anomaly.name in ("linearizability", "mutual-exclusion") or anomaly.name in audit.model:
-        text = f"{anomaly.name}: {anomaly.text}"
+    text = f"{anomaly.name}: {anomaly.text}"
+    if audit.model.startswith("list-append"):
+        level = audit.model.partition("/")[2] or LEVELS[-1]
+        text = f"{anomaly.name}, which {level} forbids: {anomaly.text}"
+    elif anomaly.name == "linearizability":
+        text = anomaly.text
     return "\n".join((text, *_advice(anomaly)))
 
 

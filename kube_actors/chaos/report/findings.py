@@ -127,7 +127,7 @@ def _of_check(check: FailedCheck) -> FindingText:
         text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
         if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
-            lines += more
+            lines += filter(None, more)
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]

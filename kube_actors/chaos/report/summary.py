@@ -174,7 +174,14 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
-    return {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    """Return the visits, but for those that a store with a client file need not answer."""
+    visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    measured = {name for run in results for name in run.traffic}
+    return {
+        name: visit
+        for name, visit in visits.items()
+        if f"{name}:writes" not in measured or (visit.pages and not visit.is_broken)
+    }
 
 
 def services_with_only_errors(results: Sequence[Result]) -> list[str]:
@@ -312,7 +319,7 @@ def _load_lines(results: Sequence[Result]) -> Iterator[str]:
         if visit.pages:
             scheme = "HTTPS" if visit.uses_tls else "HTTP"
             yield f"load: {service} got {scheme} GET {', '.join(map(describe, visit.pages))}"
-        elif not any(f"{name}:writes" in result.traffic for result in results):
+        else:
             bare.append(service)
         if visit.unanswered:
             paths = ", ".join(visit.unanswered)
