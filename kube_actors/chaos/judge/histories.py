@@ -132,11 +132,11 @@ def _doubt(history: OperationHistory, overlapping: int) -> str:
         return f"only {successes.total():,} of {len(operations):,} operations succeeded"
     if overlapping < _OVERLAPS_MIN:
         return f"only {overlapping} of {len(operations):,} operations overlapped with another"
-    if "txn" in history.functions:
+    if history.model.startswith("list-append"):
         steps = [step for each in operations if each.outcome == "ok" for step in each.result]
         if not any(step[0] == "r" and step[2] for step in steps):
             return "no transaction read an element"
-    if "read" in history.functions and not any(
+    if history.model == "register" and not any(
         each.function == "read" and each.result is not None for each in operations
     ):
         return "no read returned a value"

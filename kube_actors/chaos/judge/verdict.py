@@ -71,8 +71,9 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         "acknowledged writes": audit,
         "max-stale": reads and plan.limits.stale_s is not None,
         pods_check: pods_check,
-        f"{INVALID_HISTORY} ({plan.workload})": history and not history.doubt,
     }
+    if history and not history.doubt:
+        checks[f"{INVALID_HISTORY} ({history.model})"] = True
     return RunVerdict(
         findings,
         find_trouble(plan, record, findings),

@@ -5,6 +5,7 @@ from attrs import evolve
 from kube_actors import faults
 from kube_actors.chaos.judge.verdict import judge_run
 from kube_actors.chaos.plan.plan import Plan, Probe, Request, Requests
+from kube_actors.chaos.record import Operation, OperationHistory
 from kube_actors.chaos.record.events import Exit, Hit, Injection, Read, Rejection, WriteHistory
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
@@ -67,3 +68,19 @@ def outcome(plan, found):
         return [finding.invariant for finding in judge_run(plan, found).findings]
     except ValueError:
         return ["error"]
+
+
+def operations(model, calls, *, overlap=True):
+    """Return a history of (function, value, result); without a result, the outcome is unknown.
+
+    With ``overlap``, each call but the last ends just after the next has begun.
+    """
+    found = []
+    for number, (function, value, *result) in enumerate(calls):
+        invoked, is_last = 10 * number + 1, number == len(calls) - 1
+        operation = Operation(number % 2, "", function, 0, value, invoked, float(number))
+        if result:
+            returned = invoked + (11 if overlap and not is_last else 1)
+            operation = operation._replace(outcome="ok", result=result[0], returned=returned)
+        found.append(operation._replace(final=is_last and function == "dequeue"))
+    return OperationHistory(model, WEB, (), tuple(found))

@@ -22,6 +22,7 @@ from tests.chaos.judge.records import (
     down,
     ended,
     injected,
+    operations,
     outcome,
     reads,
     record,
@@ -37,6 +38,14 @@ FAILED = {
     "spec": {"template": {"spec": {"containers": []}}},
     "status": {"conditions": [{"type": "Failed", "status": "True"}]},
 }
+ENQUEUES = [("enqueue", number, None) for number in range(15)]
+DEQUEUES = [("dequeue", None, number) for number in range(15)]
+
+
+def queue(*dequeues):
+    return record(operations=operations("queue", [*ENQUEUES, *dequeues, ("dequeue", None, None)]))
+
+
 UNANSWERED = json.dumps({"process": 0, "type": "invoke", "f": "read", "value": None})
 
 
@@ -202,6 +211,18 @@ CASES = [
         (PLAN, record(writes=reads(*RIGHT, during="abx"))),
         (evolve(PLAN, limits=Limits(stale_s=9)), record(writes=reads(*RIGHT, during="abx"))),
         "vanished-reads",
+    ),
+    (
+        "duplicate-delivery",
+        (PLAN, queue(*DEQUEUES, ("dequeue", None, 3))),
+        (PLAN, queue(*DEQUEUES, ("dequeue", None, 99))),
+        "consistency",
+    ),
+    (
+        "unanswered-dequeue",
+        (PLAN, queue(("dequeue", None), *DEQUEUES[1:])),
+        (PLAN, queue(("dequeue", None), *DEQUEUES[2:])),
+        "consistency",
     ),
     (
         "undecided-history",

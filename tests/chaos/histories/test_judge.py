@@ -1,0 +1,69 @@
+"""A history that proves nothing is no pass, and a saved record gets the same verdict."""
+
+import json
+
+import pytest
+from attrs import evolve
+
+from kube_actors.chaos.record import Operation, OperationHistory, read_record, write_record
+from kube_actors.chaos.search.seeds import conclude
+from tests.chaos.judge.records import PLAN, WEB, operations, record
+
+
+def judged(history, plan=PLAN):
+    result = conclude(plan, record(operations=history))
+    return result.violation and (result.violation.invariant, result.violation.text)
+
+
+def identifiers(count, **options):
+    return operations("unique-ids", [("generate", None, n) for n in range(count)], **options)
+
+
+def test_enough_overlapping_operations_pass_and_are_named_as_checked():
+    result = conclude(PLAN, record(operations=identifiers(30)))
+    assert result.violation is None
+    assert "consistency (unique-ids)" in result.evidence.checked
+
+
+WRITES = [("write", n, None) for n in range(30)]
+
+
+@pytest.mark.parametrize(
+    ("history", "reason"),
+    [
+        (identifiers(19), "only 19 of 19 operations succeeded"),
+        (identifiers(30, overlap=False), "only 0 of 30 operations overlapped"),
+        (operations("unique-ids", [("generate", None)] * 30), "only 0 of 30 operations succ"),
+        (evolve(operations("register", WRITES), functions=("read",)), "no read succeeded"),
+        (operations("list-append", [("txn", [["r", 1, None]], [["r", 1, []]])] * 30), "no trans"),
+        (operations("queue", [("enqueue", n, None) for n in range(30)]), "never found the queue"),
+    ],
+)
+def test_a_history_that_proves_nothing_fails(history, reason):
+    invariant, text = judged(history)
+    assert invariant == "unchecked-history"
+    assert reason in text
+
+
+def test_a_saved_record_is_judged_alike(tmp_path):
+    append, read = [["append", 1, 7]], [["r", 1, None]]
+    steps = [("txn", append, append), ("txn", read, [["r", 1, [7, 8]]])]
+    history = operations("list-append/read-committed", steps)
+    saved = write_record(tmp_path / "run.json.gz", record(operations=history))
+    assert judged(read_record(saved).operations) == judged(history)
+    assert "nobody appended 8" in judged(history)[1]
+
+
+def test_an_identifier_of_an_earlier_run_counts():
+    earlier = (Operation(1, "", "generate", 0, None, -2, -50.0, "ok", 3, -1),)
+    history = identifiers(30)
+    history = OperationHistory(history.model, WEB, (), history.operations, earlier)
+    assert "in an earlier run" in judged(history)[1]
+
+
+def test_the_pods_history_can_have_transactions():
+    lines = [("invoke", None), ("ok", [7])]
+    events = ({"process": 0, "type": t, "f": "txn", "value": [["r", 1, v]]} for t, v in lines)
+    history = "\n".join(map(json.dumps, events))
+    result = conclude(evolve(PLAN, model="list-append"), record(history=history))
+    assert result.violation.invariant == "consistency"
