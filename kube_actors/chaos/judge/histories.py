@@ -32,6 +32,7 @@ _SUCCESSES_MIN: Final = 20
 _SUCCESS_SHARE_MIN: Final = 0.02
 _OVERLAPS_MIN: Final = 10
 _TOO_HARD: Final = "the checker could not decide: too many operations have an unknown outcome"
+_NOT_DRAINED: Final = "the final dequeues never found the queue empty"
 
 
 def calls_of(history: OperationHistory) -> list[Call]:
@@ -111,7 +112,7 @@ def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]
         found += [Exempted(DUPLICATE_DELIVERY, history.subject)] if duplicates else []
         found += [Exempted(UNANSWERED_DEQUEUE, history.subject)] if queue.excused else []
         if not queue.is_drained:
-            doubt = doubt or "the final dequeues never found the queue empty"
+            doubt = doubt or _NOT_DRAINED
     counts = outcomes["ok"], outcomes["fail"], outcomes["info"], overlapping
     audit = HistoryAudit(history.model, *counts, anomaly, "" if anomaly else doubt, duplicates)
     if anomaly:
@@ -132,6 +133,9 @@ def _doubt(history: OperationHistory, overlapping: int) -> str:
         return f"only {successes.total():,} of {len(operations):,} operations succeeded"
     if overlapping < _OVERLAPS_MIN:
         return f"only {overlapping} of {len(operations):,} operations overlapped with another"
+    final = [each.outcome for each in operations if each.final]
+    if final and "ok" not in final:
+        return "no final read succeeded"
     if history.model.startswith("list-append"):
         steps = [step for each in operations if each.outcome == "ok" for step in each.result]
         if not any(step[0] == "r" and step[2] for step in steps):
@@ -197,6 +201,8 @@ def _judge_calls_of_pods(model: str, record: Record) -> tuple[str, Observations]
     calls = consistency.pair_events(events)
     outcomes = Counter(call.outcome for call in calls)
     anomaly, doubt = None, "" if outcomes["ok"] else "no operation succeeded"
+    if model == "queue" and not consistency.audit_queue(calls).is_drained:
+        doubt = _NOT_DRAINED
     try:
         anomaly = _find_anomaly(model, calls)
     except Undecided:

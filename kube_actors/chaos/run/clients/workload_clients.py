@@ -151,6 +151,8 @@ class WorkloadClients:
             return None
         # A release is never tried without an acquire, so the function that failed comes first.
         name = next((n for n in (*missing, *self._rejections) if n in self._rejections), "")
+        if succeeded and name not in missing:
+            return NoFirstResponse(f"{missing[0]}()", Rejection("were never generated"))
         if not name:
             return NoFirstResponse("operation", _NO_MEMBER)
         call = call_of(Request(0, name), self._file.functions)

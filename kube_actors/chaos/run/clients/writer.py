@@ -25,15 +25,15 @@ WRITE_S: Final = 10.0
 """Longer than the load waits, because a late acknowledgement is a promise too."""
 READ_S: Final = 30.0
 WRITERS: Final = 5
-"""How many writes of the load may be on their way, and how many of a burst are."""
+"""How many writes of the load may be on their way."""
 POLL_S: Final = 5.0
 _READING_SHARE: Final = 0.05
 """Reads during the faults take no more of the time, since a long one holds the clock."""
 LAG_S: Final = 30.0
 _LEAD_WRITES: Final = 5
 _BURST_WRITES: Final = 15
-_OVERLAPPING_WRITES: Final = 4
-"""The writes that each of the ``WRITERS`` makes in a burst."""
+_OVERLAPPING_WRITES: Final = 5
+"""The writes that each writer of an overlapping burst makes."""
 _RECENT_WRITES: Final = 3
 _EARLIER_WRITES: Final = 20
 """If each costs a request, so many of the oldest, newest and other earlier writes are checked."""
@@ -164,7 +164,8 @@ class Writer:
                 self._overlapping -= 1
 
         async with anyio.create_task_group() as tasks:
-            while self._overlapping < WRITERS:
+            # A new copy of a client file is slow to start, so the load keeps one for itself.
+            while self._overlapping < WRITERS - 1:
                 self._overlapping += 1
                 tasks.start_soon(write_some)
 
