@@ -124,9 +124,8 @@ def _record_layout(plan: ClusterPlan) -> None:
 def _following_processes(
     config: ClusterConfig, memory: Memory, files: Path
 ) -> AbstractContextManager[None]:
-    if not any(isinstance(image, PythonImage) for image in config.images.values()):
+    if not (real := [spec.name for spec in config.nodes if spec.runtime != "simulated"]):
         return nullcontext()
-    real = [spec.name for spec in config.nodes if spec.runtime != "simulated"]
     return memory.properties.following([files / "nodes" / name for name in real])
 
 
@@ -191,6 +190,9 @@ async def _serving(run: RunningCluster, listener: Any) -> AsyncIterator[None]:
         hint=_why_no_restart(run),
     )
     tasks.start_soon(run.health.run, lazy.is_active_for_masters if lazy else bool)
+    has_python = any(isinstance(image, PythonImage) for image in run.config.images.values())
+    if has_python and any(spec.runtime != "simulated" for spec in run.config.nodes):
+        tasks.start_soon(run.memory.properties.watch)
     run.wiring.start(tasks, run.resources.root, run.client, run.faults)
     async with _across_restarts(run):
         yield

@@ -117,8 +117,10 @@ def replace_file(base: Path, parts: Sequence[str], data: bytes, mode: int) -> No
     write_new(base, parts, data, mode)
 
 
-def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False) -> bytes:
-    """Read the beginning of a regular file below ``base``, or its end if ``last`` is true.
+def read_some(
+    base: Path, parts: Sequence[str], most: int, *, last: bool = False, start: int = 0
+) -> bytes:
+    """Read a regular file below ``base`` from ``start`` on, or its end if ``last`` is true.
 
     ``most`` is the maximum number of bytes. Pipes and devices are rejected, because reading them
     could block forever. Raises Escapes for those and for a symbolic link among the parent
@@ -131,7 +133,7 @@ def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False
             found = os.fstat(file.fileno())
             if not stat.S_ISREG(found.st_mode):
                 raise Escapes(f"{name!r} is not a regular file")
-            file.seek(max(0, found.st_size - most) if last else 0)
+            file.seek(max(0, found.st_size - most) if last else start)
             return file.read(most)
 
 

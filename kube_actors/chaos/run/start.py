@@ -160,6 +160,8 @@ class ApplicationRun(ClusterRun[Record]):
         no_disks: NoDisks | None = NoDisks("real time")
         if nodes:
             self.tasks.start_soon(self._containers.watch_cpu)
+            cluster.properties.include_all_containers()
+            self.tasks.start_soon(cluster.properties.watch)
         if nodes and plan.skip_idle:
             self._storage.has_disks = (no_disks := why_no_disks(nodes)) is None
             no_disks = no_disks or await use_disks(cluster.client, all_objects(plan))

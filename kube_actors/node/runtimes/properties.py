@@ -3,7 +3,7 @@
 import json
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -12,10 +12,14 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.node.confinement import read_some
+from kube_actors.node.runtimes.directory_watch import DirectoryWatch
+from kube_actors.node.runtimes.history_files import HISTORY_FILE, HistoryFiles
 from kube_actors.serialization import remove_tree
 
 REPORTS: Final = "/run/kube-actors/reports"
-_ASSERTIONS, _HISTORY = "/assertions.jsonl", "/history.jsonl"
+_ASSERTIONS, _HISTORY = "/assertions.jsonl", f"/{HISTORY_FILE}"
+_ALL_REPORT: Final = "reports/all"
+_PASSES_MAX: Final = 3
 LINE_BYTES_MAX: Final = 1 << 20
 HISTORY_EVENTS_MAX: Final = 1_000_000
 _FILE_BYTES_MAX: Final = 64 << 20
@@ -35,6 +39,11 @@ def report_env(directory: str = REPORTS) -> dict[str, str]:
         "ANTITHESIS_SDK_LOCAL_OUTPUT": directory + _ASSERTIONS,
         "KUBE_ACTORS_HISTORY": directory + _HISTORY,
     }
+
+
+def do_all_containers_report(node: Path) -> bool:
+    """Return True if every container of a node's directory reports, not only Python images."""
+    return (node / _ALL_REPORT).exists()
 
 
 class PropertyViolation(AssertionError):
@@ -93,7 +102,7 @@ class Property:
 
 
 class Properties:
-    """The properties and the history that a cluster's Python pods have reported so far."""
+    """The properties and the history that a cluster's pods have reported so far."""
 
     def __init__(self) -> None:
         self._results: dict[tuple[str, str], Property] = {}
@@ -103,6 +112,9 @@ class Properties:
         self._containers = 0
         self._nodes: Sequence[Path] = ()
         self._offsets: dict[Path, int] = {}
+        self._files = HistoryFiles()
+        self._folders: dict[str, Path] = {}
+        self._is_watching = False
 
     @contextmanager
     def following(self, nodes: Sequence[Path]) -> Iterator[None]:
@@ -116,12 +128,54 @@ class Properties:
             self._read_files()
             self._nodes = ()
 
+    def include_all_containers(self) -> None:
+        """Let real containers of any image report, if they start from now on; for chaos tests."""
+        for node in self._nodes:
+            (node / _ALL_REPORT).mkdir(parents=True, exist_ok=True)
+
+    async def watch(self) -> None:
+        """Read the real containers' histories as they grow, until cancelled; for the cluster."""
+        if self._is_watching or not self._nodes:
+            return
+        try:
+            watch = DirectoryWatch()
+        except OSError:
+            return  # The order stays unknown, and the histories are merged accordingly.
+        self._is_watching = True
+        watched: set[Path] = set()
+        try:
+            with closing(watch):
+                for node in self._nodes:
+                    (node / "reports").mkdir(parents=True, exist_ok=True)
+                    watch.add(node / "reports")
+                while True:
+                    for folder in set(self._report_folders()) - watched:
+                        watch.add(folder)
+                        watched.add(folder)
+                    self._read_histories()
+                    await watch.changed()
+        finally:
+            self._is_watching = False
+
+    def _report_folders(self) -> Iterator[Path]:
+        for node in self._nodes:
+            with suppress(FileNotFoundError):
+                for name in os.listdir(f"{node}/reports"):
+                    if "_" in name:
+                        if name not in self._folders:
+                            self._folders[name] = node / "reports" / name
+                        yield self._folders[name]
+
+    def _read_histories(self) -> None:
+        """A pass that finds nothing separates the lines before it from those after it."""
+        for _ in range(_PASSES_MAX if self._nodes else 0):
+            if not self._files.read(self._report_folders()):
+                break
+
     def _read_files(self) -> None:
-        for folder in sorted(path for node in self._nodes for path in node.glob("reports/*")):
+        self._read_histories()
+        for folder in sorted(self._report_folders()):
             namespace, pod, container, *_ = folder.name.split("_")
-            if (folder / _HISTORY[1:]).exists():
-                problem = "is a real process, and only simulated nodes know the order of its events"
-                self._errors.setdefault(_HISTORY, f"pod {pod} {problem}: run on virtual time")
             with suppress(OSError):
                 start = self._offsets.get(folder, 0)
                 data = read_some(folder, (_ASSERTIONS[1:],), _FILE_BYTES_MAX)
@@ -162,14 +216,19 @@ class Properties:
         """Return the JSON lines that pods wrote to $KUBE_ACTORS_HISTORY, in the order of writing.
 
         Each ``process`` of each container gets a number of its own, and each event names its pod.
+        Operations of real containers overlap where their order is not certain.
 
         Raises:
-            ValueError: A pod has written a line that is not a JSON object, or too many lines.
+            ValueError: A pod has written a line that is not a JSON object, or too many lines,
+                or the lines of real containers cannot be ordered.
         """
         self._read_files()
         if _HISTORY in self._errors:
             raise ValueError(self._errors[_HISTORY])
-        return "".join(self._history)
+        of_real_containers = self._files.merged()
+        if of_real_containers and self._history:
+            raise ValueError("real and simulated pods wrote histories, which have no common order")
+        return of_real_containers or "".join(self._history)
 
     def reader(
         self, namespace: str, pod: str, container: str, now: Callable[[], float]

@@ -32,6 +32,7 @@ from kube_actors.node.runtimes.process.sandbox import (
     PodNamespaces,
     SingleUserSandbox,
 )
+from kube_actors.node.runtimes.properties import REPORTS, do_all_containers_report, report_env
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerStatus,
@@ -127,8 +128,10 @@ class ProcessPod:
             if missing_names() and not is_oci:
                 links = Mount(_LINKS, self._link_python(), True)
                 config = evolve(config, managed=(links, *config.managed))
+            if isinstance(image, PythonImage) or do_all_containers_report(self.node_dir):
+                config = self._reporting(config, digest)
             if isinstance(image, PythonImage):
-                image, config = self._python(image, config, digest)
+                image, config = self._python(image, config)
             place = self._place(config, image, stored)
             return ProcessContainer(
                 config, self.config, image, place, self._env(is_oci=is_oci), status, cgroup, clock
@@ -171,17 +174,26 @@ class ProcessPod:
             raise OSError(f'image "{mount.image}" has no "{mount.host_path}"')
         return Mount(mount.container_path, part, True, stored.root)
 
-    def _python(
-        self, image: PythonImage, config: ContainerConfig, digest: str
-    ) -> tuple[Image, ContainerConfig]:
+    def _reporting(self, config: ContainerConfig, digest: str) -> ContainerConfig:
+        """Give a container a folder for its properties and its history, which outlives the pod."""
+        name = f"{self.config.namespace}_{self.config.name[:100]}_{config.name}_{digest[:16]}"
+        folder = self.node_dir / "reports" / name
+        folder.mkdir(parents=True, exist_ok=True)
+        folder.chmod(0o777)
+        if self.namespaces is None:
+            return evolve(config, env=(*config.env, *report_env(str(folder)).items()))
+        managed = (Mount(REPORTS, folder), *config.managed)
+        return evolve(config, managed=managed, env=(*config.env, *report_env().items()))
+
+    def _python(self, image: PythonImage, config: ContainerConfig) -> tuple[Image, ContainerConfig]:
         from kube_actors.node.runtimes.process.python_images import prepare
 
         pod = self.config
         assert pod.directory is not None
         own = pod.directory / "images" / config.name
-        name = f"{pod.namespace}_{pod.name[:100]}_{config.name}_{digest[:16]}"
-        reports = self.node_dir / "reports" / name
-        return prepare(image, config, own, reports, has_namespaces=self.namespaces is not None)
+        return prepare(
+            image, config, own, self.node_dir, has_namespaces=self.namespaces is not None
+        )
 
     def _stock(
         self, server: "Server", entry: Image, config: ContainerConfig

@@ -8,7 +8,6 @@ from typing import Final
 from attrs import evolve
 
 from kube_actors.node.images import Image, PythonImage
-from kube_actors.node.runtimes.properties import REPORTS, report_env
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
 from kube_actors.serialization import remove_tree
 from kube_actors.simulation.files import copy_sources
@@ -17,17 +16,16 @@ _COMMANDS: Final = "/run/kube-actors/python"
 
 
 def prepare(
-    image: PythonImage, config: ContainerConfig, own: Path, reports: Path, *, has_namespaces: bool
+    image: PythonImage, config: ContainerConfig, own: Path, node_dir: Path, *, has_namespaces: bool
 ) -> tuple[Image, ContainerConfig]:
     """Return the plain image and the configuration that run it. Raises OSError.
 
-    ``own`` gets the container's copy of the image, and ``reports`` the properties that it reports.
+    ``own`` gets the container's copy of the image.
     """
     remove_tree(own)
-    copy_sources(Path(image.directory), own / "image", reports.parents[2])
-    for directory, mode in ((own / "bin", 0o755), (reports, 0o777)):
-        directory.mkdir(parents=True, exist_ok=True)
-        directory.chmod(mode)
+    copy_sources(Path(image.directory), own / "image", node_dir.parent)
+    (own / "bin").mkdir(parents=True, exist_ok=True)
+    (own / "bin").chmod(0o755)
     for command in (own / "bin/python", own / "bin/python3"):
         # Through a symbolic link, the interpreter would not find its virtual environment.
         command.write_text(f'#!/bin/sh\nexec {shlex.quote(image.interpreter)} "$@"\n', "utf-8")
@@ -35,7 +33,7 @@ def prepare(
     read_only = config.security.read_only_root
     mounts = [Mount(path, own / "image", read_only) for path in image.mount_paths]
     if has_namespaces:
-        mounts += [Mount(_COMMANDS, own / "bin", True), Mount(REPORTS, reports)]
+        mounts.append(Mount(_COMMANDS, own / "bin", True))
         python = Path(image.interpreter)
         prefixes = {python.parent.parent, python.resolve().parent.parent}
         mounts += [Mount(str(p), p, True) for p in sorted(prefixes) if len(p.parts) > 2]
@@ -43,5 +41,4 @@ def prepare(
     path = ":".join((commands, *image.script_directories, *os.get_exec_path()))
     env = {"PATH": path, "PYTHONUNBUFFERED": "1", **image.env}
     plain = Image(image.entrypoint, image.arguments, env, image.working_dir, {}, image.stop_signal)
-    reporting = report_env(REPORTS if has_namespaces else str(reports)).items()
-    return plain, evolve(config, mounts=(*mounts, *config.mounts), env=(*config.env, *reporting))
+    return plain, evolve(config, mounts=(*mounts, *config.mounts))
