@@ -5,6 +5,7 @@ from itertools import combinations, product
 from pathlib import Path
 from random import Random
 
+import anyio
 import pytest
 from attrs import evolve
 
@@ -192,6 +193,21 @@ def test_a_primary_that_is_ahead_stays_cut_off_for_as_long_as_it_is_down():
 
 
 @pytest.mark.parametrize(
+    ("leaders", "from_clients", "crashed"),
+    [((), 0, ["db-0", "db-1"]), (("pod/default/db-1",), 0, ["db-1"]), ((), 90, ["db-1"])],
+)
+def test_both_members_of_a_pair_crash_while_ahead_unless_one_is_known_to_lead(
+    leaders, from_clients, crashed
+):
+    app = evolve(application(db=(2, "db")), leaders=leaders)
+    packets = talk([pods("db", 2)], 30) | {("pod/default/db-1", CLIENTS): from_clients}
+    experiments = sweep(REAL, app, (), POSSIBLE, 0, find_groups(app, packets, packets))
+    crashes = [each.schedule.entries[1].fault for each in experiments if "ahead" in each.title]
+    targets = [resolved(crash, app, packets).targets for crash in crashes]
+    assert targets == [(f"pod/default/{name}",) for name in crashed]
+
+
+@pytest.mark.parametrize(
     ("workload", "wanted", "possible", "count"),
     [
         ("lock", (), {"clock-skew"}, 4),
@@ -306,6 +322,34 @@ def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
     assert baseline.groups[0].members[0] == "pod/default/db-1"
     assert split.name == "partition of the primary of db from its peers"
     assert {each.invariant for each in split.violations} == invariants
+
+
+def test_the_dependencies_of_programs_are_those_that_they_dial():
+    async def serve(container):
+        async def answer(scope, receive, send):
+            if scope["type"] == "http":
+                await send({"type": "http.response.start", "status": 200})
+                await send({"type": "http.response.body", "body": b""})
+
+        await container.serve(answer, 80)
+
+    def dialling(*hosts):
+        async def program(container):
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(serve, container)
+                while True:
+                    await anyio.sleep(3)
+                    for host in hosts:
+                        with suppress(OSError):
+                            await container.http.get(f"http://{host}/", timeout_s=1)
+
+        return program
+
+    manifests = [*manifests_of("db", 2), *manifests_of("etcd"), *manifests_of("web")]
+    images = {"db": dialling("db", "etcd"), "etcd": serve, "web": dialling("db")}
+    plan = chaos.Plan(manifests, schedule=faults.Schedule(), masters=1, nodes=1, rate=0.2)
+    (group,) = chaos.run_once(evolve(plan, cluster={"images": images}), 0).groups
+    assert group.dependencies == ("deployment/default/etcd",)
 
 
 @pytest.mark.parametrize(

@@ -138,21 +138,29 @@ def group_experiments(
             continue
         if plan.write_check and "partition" in possible:
             yield _crash_while_ahead(group, random)
+            if group.is_tied and len(group.members) == 2:
+                yield _crash_while_ahead(group, random, is_swapped=True)
         if "clock-skew" in possible and (plan.workload or "clock-skew" in plan.faults):
             yield from _clock_jumps(group, random)
 
 
-def _crash_while_ahead(group: Group, random: Random) -> Experiment:
-    """Let the primary take writes without its replicas, and then keep it down until one leads."""
-    size, primary = len(group.members), group.selector(1)
+def _crash_while_ahead(group: Group, random: Random, *, is_swapped: bool = False) -> Experiment:
+    """Let the primary take writes without its replicas, and then keep it down until one leads.
+
+    ``is_swapped`` takes the second member of a pair for the primary.
+    """
+    size = len(group.members)
+    primary, replicas, role = group.selector(1), group.selector(2, size), "the primary"
+    if is_swapped:
+        primary, replicas, role = replicas, primary, "the other member"
     begin_s, down_s = jitter(0.5, random, 1), jitter(_DOWN_S, random)
     # The partition stays, or the kernel would deliver what the dead process had left to send.
-    partition = faults.Partition([primary, group.selector(2, size)])
+    partition = faults.Partition([primary, replicas])
     entries = [
         Entry(begin_s, partition, round(_AHEAD_S + down_s, 2)),
         Entry(round(begin_s + _AHEAD_S, 2), faults.PodFailure(primary), down_s),
     ]
-    title = f"crash of the primary of {_name_of(group.workloads)} while it is ahead"
+    title = f"crash of {role} of {_name_of(group.workloads)} while it is ahead"
     return Experiment(title, Schedule(entries), size <= 2, title)
 
 

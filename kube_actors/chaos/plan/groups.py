@@ -24,11 +24,13 @@ class Group(NamedTuple):
     """Workloads whose pods talk to each other, and those pods, the primary first.
 
     Its ``dependencies`` may take part in electing the primary: other workloads, and ``API``.
+    It ``is_tied`` if the second member may just as well be the primary.
     """
 
     workloads: tuple[str, ...]
     members: tuple[str, ...]
     dependencies: tuple[str, ...] = ()
+    is_tied: bool = False
 
     def selector(self, first: int, last: int = 0) -> str:
         """Return the target selector of the members with these ranks, which begin at 1."""
@@ -36,20 +38,35 @@ class Group(NamedTuple):
         return f"{ranks} of {'|'.join(self.workloads)}"
 
 
-def ranked(pods: Collection[str], packets: Packets) -> tuple[str, ...]:
+def ranked(
+    pods: Collection[str], packets: Packets, leaders: Collection[str] = ()
+) -> tuple[str, ...]:
     """Order pods by how many packets each exchanged with the others.
 
     A primary comes first: it talks to each replica, which talks mostly to the primary. If none
-    stands out, as when replication is batched, the packets of clients count too.
+    stands out, as in a pair or when replication is batched, the packets of clients count too. If
+    they do not decide either, the ``leaders``, which hold a Lease, come first.
     """
+    counts = _scores(pods, packets, leaders)
+    return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))
+
+
+def _scores(pods: Collection[str], packets: Packets, leaders: Collection[str]) -> Counter[str]:
     inside, total = Counter[str](), Counter[str]()
     for pair, count in packets.items():
         for pod in set(pair).intersection(pods):
             total[pod] += count
             inside[pod] += count * all(each in pods for each in pair)
-    first, second, *_ = *sorted(inside.values(), reverse=True), 0, 0
-    counts = inside if first >= max(_CLEAR_PACKETS, _CLEAR_LEAD * second) else total
-    return tuple(sorted(pods, key=lambda pod: (-counts[pod], pod)))
+    if _has_clear_lead(inside):
+        return inside
+    if not _has_clear_lead(total):
+        total.update(dict.fromkeys(set(leaders).intersection(pods), total.total() + _CLEAR_PACKETS))
+    return total
+
+
+def _has_clear_lead(counts: Counter[str]) -> bool:
+    first, second, *_ = *sorted(counts.values(), reverse=True), 0, 0
+    return first >= max(_CLEAR_PACKETS, _CLEAR_LEAD * second)
 
 
 def find_groups(
@@ -99,7 +116,12 @@ def find_groups(
                 needed.append(name)
         return tuple(needed)
 
-    return tuple(Group(unit, ranked(pods_of(unit), lately), dependencies(unit)) for unit in found)
+    def group(unit: tuple[str, ...]) -> Group:
+        pods = pods_of(unit)
+        is_tied = not _has_clear_lead(_scores(pods, lately, app.leaders))
+        return Group(unit, ranked(pods, lately, app.leaders), dependencies(unit), is_tied)
+
+    return tuple(map(group, found))
 
 
 def find_links(
@@ -160,5 +182,5 @@ def _members(selector: Selector, app: Application, packets: Packets) -> Iterable
     first, last = selector.members
     if last > len(pods):
         raise UnknownTarget(f"{selector.text!r} matches only {', '.join(pods)}")
-    chosen = ranked(pods, packets)[first - 1 : last]
+    chosen = ranked(pods, packets, app.leaders)[first - 1 : last]
     return sorted({state_of(pods[name]).node for name in chosen}) if selector.of_nodes else chosen
