@@ -215,6 +215,7 @@ class ChaosRun(ApplicationRun):
     async def _send_bursts(self, writer: Writer | WorkloadClients, for_s: float | None) -> None:
         """Send a burst soon after a fault begins, and others before and after its end."""
         began_s = anyio.current_time()
+        await self.cluster.faults.await_links()
         await anyio.sleep(_BURST_LAG_S)
         self._start_for_run(partial(writer.overlap, keeps_lock=True))
         for offset_s in (for_s - _BURST_LEAD_S, for_s + _BURST_LAG_S) if for_s else ():

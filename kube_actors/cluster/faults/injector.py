@@ -2,7 +2,7 @@
 
 import logging
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from itertools import count
 from random import Random
@@ -74,6 +74,7 @@ class Injector:
         machines: The masters and nodes by name; the cluster adds them.
         listeners: Called with a handle after its injection and again after its end.
         links_changed: Called after each change of the network faults.
+        await_links: Returns once the network faults so far are in force for real pods too.
         leader: Returns the number of the master whose store member leads; 0 if none does.
         logs_warnings: Whether the handles' warnings are logged; a campaign reports them itself.
     """
@@ -88,6 +89,7 @@ class Injector:
         self.machines: dict[str, Machine] = {}
         self.listeners: list[Callable[[FaultHandle], None]] = []
         self.links_changed: Callable[[], None] = lambda: None
+        self.await_links: Callable[[], Awaitable[None]] = anyio.lowlevel.checkpoint
         self.leader: Callable[[], int] = lambda: 0
         self.quorum = MAJORITY
         self.logs_warnings = True

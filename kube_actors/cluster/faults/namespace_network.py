@@ -45,7 +45,7 @@ class RealNetworkFaults:
         self._changed, self._applied = anyio.Event(), anyio.Event()
         self._interceptors: dict[_Namespace, tuple[Interceptor, anyio.CancelScope]] = {}
         self._told: tuple[list[int], frozenset[str]] = ([], frozenset())
-        faults.links_changed = self._wake
+        faults.links_changed, faults.await_links = self._wake, self._await_rules
         for node in nodes.values():
             node.on_attach, node.on_detach = self._pod_attached, self._wake
 
@@ -62,6 +62,9 @@ class RealNetworkFaults:
         for entry in cached(self._faults.machines, "pods"):
             if f"{entry.namespace}/{entry.name}" == name:
                 self._faults.pod_started(entry.decode())
+        await self._await_rules()
+
+    async def _await_rules(self) -> None:
         self._wake()
         with anyio.move_on_after(_RULES_S_MAX):
             await self._applied.wait()

@@ -6,13 +6,13 @@ Each test has the decisive fault of the default sweep, or none if the anomaly ne
 import json
 import os
 import shlex
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.fork_server import offline_module
+from tests.programs import ETCD
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -46,7 +46,7 @@ def findings(words, *faults, folder=SYSTEMS, **env):
     result = json.loads(done.stdout)
     assert [name for name in result["checked"] if name.startswith("consistency (")], done.stderr
     assert done.returncode == len(result["findings"])
-    return [f"{each['property']}: {each['message']}" for each in result["findings"]]
+    return [f"{each['property']}: {each['text']}" for each in result["findings"]]
 
 
 @pytest.mark.system("postgres")
@@ -64,7 +64,7 @@ def test_postgresql_has_snapshot_isolation_only_from_repeatable_read_on(tmp_path
 @pytest.mark.parametrize("reads", ["serializable", "linearizable"])
 def test_etcd_is_linearizable_unless_its_reads_are_serializable(reads, tmp_path):
     images = tmp_path / "images.yaml"
-    images.write_text(json.dumps({"etcd": {"entrypoint": [shutil.which("etcd")]}}), "utf-8")
+    images.write_text(json.dumps({"etcd": {"entrypoint": [ETCD]}}), "utf-8")
     words = f"-f etcd.yaml --images {images} --client etcd_client.py"
     found = findings(words, partition("etcd", 15), ETCD_READS=reads)
     assert ["NOT linearizable" in text for text in found] == [True] * (reads == "serializable")

@@ -135,7 +135,7 @@ class Copy:
     def __init__(self, store, random):
         self.store, self.random = store, random
 
-    async def call(self, function, arguments, timeout_s, *, address=""):
+    async def call(self, function, arguments, timeout_s, *, reload=False, address=""):
         if function == "setup":
             return {"missing": True}
         await anyio.sleep(self.random.uniform(0, 0.003))
@@ -226,6 +226,18 @@ async def test_what_a_crash_forgets_is_found_in_a_later_run_too(model):
     assert (await run(clients, store, crashes=False))[0].anomaly is None
     clients.carry_over()
     assert (await run(clients, store))[0].anomaly is not None
+
+
+async def test_a_lock_that_only_the_old_primary_granted_is_contested_on_the_new_one():
+    clients = clients_of(store := Store(), "lock")
+    await clients.begin(60)
+    await clients.overlap(keeps_lock=True)
+    # The releases of all locks so far are missing there.
+    replica = dict.fromkeys({each.key for each in clients.history(0).operations}, "stuck")
+    await clients.overlap(keeps_lock=True)
+    store.values = replica
+    audit, *_ = await run(clients, store, crashes=False)
+    assert audit.anomaly.name == "mutual-exclusion"
 
 
 async def test_a_second_delivery_is_reported_and_passes():

@@ -78,6 +78,17 @@ class OperationLog:
         """Return the requests of a round of final reads."""
         return list(_guarded(self._workload.final_reads))
 
+    def add_lock(self) -> int | None:
+        """Replace the oldest key of a lock workload by a new key, and return that.
+
+        An older lock may be stuck after a failover, if its release did not reach the new primary.
+        """
+        if not isinstance(self._workload, LockWorkload):
+            return None
+        mix = self._workload.mix
+        self._workload.mix = evolve(mix, first_key=mix.first_key + 1)
+        return mix.first_key + mix.keys
+
     def held_by(self, client: int) -> Request | None:
         """Return the request by which a client may hold a lock."""
         return self._workload.held_by(client) if isinstance(self._workload, LockWorkload) else None

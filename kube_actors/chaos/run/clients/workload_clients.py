@@ -40,6 +40,7 @@ class _Client:
     member: str = ""
     idle: anyio.Event | None = None
     rejection: Rejection | None = None
+    reconnects: bool = False
 
 
 class WorkloadClients:
@@ -72,7 +73,8 @@ class WorkloadClients:
         self._members_before = self._turn = self._steps = self._bursts = 0
         self._updated = anyio.Event()
         """Set, and replaced, whenever an update is answered."""
-        self._wants_keeper = self._is_finishing = False
+        self._key_to_keep: int | None = None
+        self._is_finishing = False
         self._rejections: dict[str, Rejection] = {}
         """Why the last operation of each kind did not succeed."""
 
@@ -206,12 +208,13 @@ class WorkloadClients:
     async def overlap(self, *, keeps_lock: bool = False) -> None:
         """Let every idle client make operations without a pause.
 
-        With ``keeps_lock``, a fault is due, and the next client to get a lock keeps it.
+        With ``keeps_lock``, a fault is due, and the first client to get a new lock keeps it.
         """
-        self._log.is_disturbed |= keeps_lock
-        self._wants_keeper |= keeps_lock
-        if not self._is_finishing:
-            await self._answering_members()
+        if self._is_finishing:
+            return
+        if keeps_lock:
+            self._log.is_disturbed, self._key_to_keep = True, self._log.add_lock()
+        await self._answering_members()
 
     async def _answering_members(self) -> set[str]:
         """Send a burst, and return the members that answered; "" stands for unbound clients."""
@@ -220,6 +223,9 @@ class WorkloadClients:
         async def take_turns(client: _Client, was_finishing: bool) -> None:
             if client.idle or client in self._keepers:
                 return
+            # Old connections stay with an old primary, and new connections find its successor.
+            is_free = not self._log.held_by(client.number)
+            client.reconnects = self._log.is_disturbed and is_free and client.number % 2 == 1
             async with self._using(client):
                 failures = 0
                 for _ in range(_BURST_TURNS):
@@ -262,8 +268,8 @@ class WorkloadClients:
             if client.rejection:
                 return
             if has_acquired := bool(self._log.held_by(client.number)):
-                if self._wants_keeper and client in self._regulars:
-                    self._wants_keeper = False
+                if request.key == self._key_to_keep and client in self._regulars:
+                    self._key_to_keep = None
                     self._keepers.append(client)
                     return
                 await anyio.sleep(self._random.uniform(0, _HOLD_S))
@@ -284,7 +290,10 @@ class WorkloadClients:
             raise BrokenClient(f"the client {self._file.path} is broken: {error}") from None
         now_s = anyio.current_time
         number = self._log.invoke(client.number, client.member, request, now_s(), final)
-        reply = await client.copy.call(call.name, call.arguments, WRITE_S, address=address)
+        reload, client.reconnects = client.reconnects, False
+        reply = await client.copy.call(
+            call.name, call.arguments, WRITE_S, reload=reload, address=address
+        )
         answer: Answer = "info", None
         if isinstance(reply, Rejection):
             self._rejections[request.function] = client.rejection = reply
@@ -328,16 +337,22 @@ class WorkloadClients:
     async def await_answers(self, timeout_s: float) -> tuple[str, Rejection] | None:
         """End the load, and send bursts until as many members answer as before the faults.
 
-        The kept locks are contested once more, and then released. Returns a member that does not
-        answer within ``timeout_s``, and why.
+        An old primary may go on for a while, so a last burst follows after the file's ``WATCH``,
+        and only then are the kept locks released. Returns a member that does not answer within
+        ``timeout_s``, and why.
         """
-        self._is_finishing, self._wants_keeper = True, False
+        self._is_finishing, self._key_to_keep = True, None
         while idle := next((client.idle for client in self._clients if client.idle), None):
             await idle.wait()
         deadline_s, answering = anyio.current_time() + timeout_s, set[str]()
+        watch_s = self._file.watch_s if self._log.is_disturbed else 0
         while True:
-            answering |= await self._answering_members()
-            if answering and self._keepers:
+            answered = await self._answering_members()
+            answering |= answered
+            if answered and watch_s:
+                await anyio.sleep(watch_s)
+                deadline_s, watch_s, answering = deadline_s + watch_s, 0, set()
+            elif answered and self._keepers:
                 self._keepers.clear()
             elif len(answering & self._members_in_use()) >= self._members_before:
                 return None
