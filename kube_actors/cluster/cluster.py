@@ -545,6 +545,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         programs = self._last_run("network").programs
         return list(programs.refusals.found.values()) if programs else []
 
+    @checked
     def simulated_packets(self, *, first_only: bool = False) -> Counter[tuple[str, str]]:
         """Return the packets that programs have sent so far, by source and destination address.
 

@@ -1,5 +1,6 @@
 """Groups of replicas are found from packets alone, and get the faults that break them."""
 
+import math
 from contextlib import closing, suppress
 from itertools import combinations, product
 from pathlib import Path
@@ -279,6 +280,22 @@ def test_a_kill_goes_on_while_a_pod_may_be_replaced(kind, lasted_s, ready, expec
     assert is_spent(faults.Kill("node/n0"), ["node/n0"], lasted_s, objects) == expected
 
 
+def store_plan(tmp_path, serve, *, size, primary):
+    store, service = manifests_of("db", size, "StatefulSet", serviceName="peers")
+    peers = service | {
+        "metadata": {"name": "peers"},
+        "spec": service["spec"] | {"clusterIP": "None"},
+    }
+    service["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": primary}
+    text = (
+        "{write: {url: 'http://db/', body: $VALUE}, read: {url: 'http://db/'}, settle: 5, watch: 0}"
+    )
+    (tmp_path / "requests.yaml").write_text(text, encoding="utf-8")
+    requests = chaos.read_requests(tmp_path / "requests.yaml")
+    plan = chaos.Plan([store, service, peers], masters=1, nodes=1, rate=0.2, requests=requests)
+    return evolve(plan, cluster={"images": {"db": serve}})
+
+
 @pytest.mark.parametrize(("is_safe", "invariants"), [(True, set()), (False, {"lost-writes"})])
 def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
     rows = {}
@@ -303,25 +320,51 @@ def test_a_split_brain_is_found_on_virtual_time(is_safe, invariants, tmp_path):
 
         await container.serve(answer, 80)
 
-    store, service = manifests_of("db", 3, "StatefulSet", serviceName="peers")
-    peers = service | {
-        "metadata": {"name": "peers"},
-        "spec": service["spec"] | {"clusterIP": "None"},
-    }
-    service["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "db-1"}
-    text = (
-        "{write: {url: 'http://db/', body: $VALUE}, read: {url: 'http://db/'}, settle: 5, watch: 0}"
-    )
-    (tmp_path / "requests.yaml").write_text(text, encoding="utf-8")
-    requests = chaos.read_requests(tmp_path / "requests.yaml")
-    plan = chaos.Plan([store, service, peers], masters=1, nodes=1, rate=0.2, requests=requests)
-    runs = chaos.run_sweep(evolve(plan, cluster={"images": {"db": serve}}), 0)
+    runs = chaos.run_sweep(store_plan(tmp_path, serve, size=3, primary="db-1"), 0)
     with closing(runs):
         assert (baseline := next(runs)).violation is None
         split = next(runs)
     assert baseline.groups[0].members[0] == "pod/default/db-1"
     assert split.name == "partition of the primary of db from its peers"
     assert {each.invariant for each in split.violations} == invariants
+
+
+def test_only_a_crash_loses_what_a_primary_with_a_lease_has_not_replicated(tmp_path):
+    rows, lease = {"db-0": b"", "db-1": b""}, {"holder": "db-0", "renewed_s": math.inf}
+
+    async def serve(container):
+        async def answer(scope, receive, send):
+            if scope["type"] != "http":
+                return
+            body = (await receive())["body"]
+            if scope["method"] == "PUT":
+                rows[name] = body
+            elif scope["method"] == "POST":
+                rows[lease["holder"]] += body
+                peer = "db-1" if name == "db-0" else "db-0"
+                with suppress(OSError):
+                    url, body = f"http://{peer}.peers/", rows[lease["holder"]]
+                    await container.http.request("PUT", url, body=body, timeout_s=0.5)
+            await send({"type": "http.response.start", "status": 200})
+            await send({"type": "http.response.body", "body": rows[lease["holder"]]})
+
+        name = container.pod
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(container.serve, answer, 80)
+            while True:
+                if lease["holder"] == name or container.now() > lease["renewed_s"] + 60:
+                    lease.update(holder=name, renewed_s=container.now())
+                await anyio.sleep(5)
+
+    plan = store_plan(tmp_path, serve, size=2, primary="db-0")
+    titles = ["partition of the primary of db from its peers", AHEAD]
+    found = {}
+    for title in titles:
+        rows.update(dict.fromkeys(rows, b""))
+        lease.update(holder="db-0", renewed_s=math.inf)
+        _, result = chaos.run_sweep(plan, 0, groups=[title])
+        found[title] = [each.invariant for each in result.violations]
+    assert found == {titles[0]: [], AHEAD: ["lost-writes"]}
 
 
 def test_the_dependencies_of_programs_are_those_that_they_dial():

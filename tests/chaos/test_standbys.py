@@ -1,5 +1,7 @@
 """A system whose standbys refuse writes has recovered once it accepts as many as before."""
 
+import json
+import subprocess
 from random import Random
 
 import anyio
@@ -9,8 +11,30 @@ from attrs import evolve
 from kube_actors import chaos, faults
 from kube_actors.chaos.run.standbys import Standbys
 from tests.chaos.test_verdict import app, plan_of
+from tests.fork_server import offline_module
 
 REQUESTS = "{write: {url: 'http://db/', body: $VALUE}, read: {url: 'http://db/'}, watch: 0}"
+STORE = """
+import socket, socketserver
+values = []
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        value = self.rfile.readline().strip()
+        if socket.gethostname() == "db-0":
+            values.append(value)
+            self.wfile.write(b" ".join(values))
+socketserver.TCPServer(("", 80), Handler).serve_forever(600)
+"""
+CLIENT = """
+import socket
+WATCH = 0
+def write(value):
+    with socket.create_connection(("db", 80)) as link:
+        link.sendall(value.encode() + b"\\n")
+        assert (values := link.makefile("rb").read())
+        return values
+def read(): return write("")
+"""
 
 
 @pytest.mark.parametrize(
@@ -79,3 +103,25 @@ async def test_a_client_that_reaches_pods_at_random_is_judged_by_its_share(pods,
         assert await recovers() == (after == before)
         accepting = before
         assert await recovers()
+
+
+@pytest.mark.system
+@pytest.mark.timeout(900)
+def test_a_client_file_recovers_through_a_service_that_has_a_standby(tmp_path):
+    container = {"image": "python", "command": ["python3", "-Sc", STORE]}
+    items = app("db", 2, "StatefulSet", container, {"terminationGracePeriodSeconds": 1})
+    pause = {"at_s": 1, "for_s": 1, "fault": "pause", "targets": ["pod/db-0"]}
+    files = {
+        "app.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": items}),
+        "fault.json": json.dumps({"format": 1, "faults": [pause]}),
+        "client.py": CLIENT,
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    words = "chaos run -f app.json --client client.py --schedule fault.json --masters 1 --nodes 1"
+    command = [*offline_module("kube_actors"), *words.split(), "--recover=60s", "--repeats=0"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    output = done.stdout + done.stderr
+    assert done.returncode == 0, output
+    assert "checked: acknowledged writes" in output
+    assert "raised AssertionError" in output
