@@ -201,7 +201,7 @@ def test_both_members_of_a_pair_crash_while_ahead_unless_one_is_known_to_lead(
     leaders, from_clients, crashed
 ):
     app = evolve(application(db=(2, "db")), leaders=leaders)
-    packets = talk([pods("db", 2)], 30) | {("pod/default/db-1", CLIENTS): from_clients}
+    packets = talk([pods("db", 2)], 300) | {("pod/default/db-1", CLIENTS): from_clients}
     experiments = sweep(REAL, app, (), POSSIBLE, 0, find_groups(app, packets, packets))
     crashes = [each.schedule.entries[1].fault for each in experiments if "ahead" in each.title]
     targets = [resolved(crash, app, packets).targets for crash in crashes]

@@ -59,6 +59,8 @@ def _scores(pods: Collection[str], packets: Packets, leaders: Collection[str]) -
             inside[pod] += count * all(each in pods for each in pair)
     if _has_clear_lead(inside):
         return inside
+    if len(pods) == 2:  # What a pair exchanges counts for both, and would only blur a lead.
+        total -= inside
     if not _has_clear_lead(total):
         total.update(dict.fromkeys(set(leaders).intersection(pods), total.total() + _CLEAR_PACKETS))
     return total
