@@ -46,6 +46,7 @@ class FindingText(NamedTuple):
         log_lines: The decisive lines of the logs, as (container, line).
         check: The failed check, if the finding is one.
         rows: The rows of the verdict that it describes.
+        drawing: The lines of an anomaly, which follow the first of the ``lines``.
     """
 
     title: str
@@ -54,6 +55,7 @@ class FindingText(NamedTuple):
     log_lines: Sequence[tuple[str, str]] = ()
     check: FailedCheck | None = None
     rows: Sequence[Row] = ()
+    drawing: Sequence[str] = ()
 
 
 class Findings(NamedTuple):
@@ -121,13 +123,13 @@ def _of_check(check: FailedCheck) -> FindingText:
         title += f" of {short_object(violation.object, run)}"
     title += f" under {faults_of(run)}" if run.injected else " before any fault"
     rows = [row for row in check.rows if not row.weakness.is_single_replica]
-    lines = []
+    lines, drawing = [], []
     # Except beside a limit, a row's cause repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
         text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
         if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
-            lines += filter(None, more)
+            drawing = list(filter(None, more))
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
@@ -139,7 +141,7 @@ def _of_check(check: FailedCheck) -> FindingText:
         lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
     crashes = crashes_behind(violation, run)
-    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows)
+    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows, drawing)
 
 
 def _of_rows(group: Sequence[Row]) -> FindingText:

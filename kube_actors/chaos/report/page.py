@@ -160,6 +160,8 @@ def _finding_sections(
     findings = findings_of(results, rows)
     for finding in filter(None, (*findings.ranked, findings.single_replicas)):
         blocks: list[Block] = list(finding.lines)
+        if finding.drawing:
+            blocks.insert(1, Code("\n".join(finding.drawing)))
         if (run := finding.run) is not None:
             blocks += quoted_block(finding.log_lines or _lines_near(finding), run)
             if finding.check:

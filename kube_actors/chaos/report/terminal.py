@@ -188,7 +188,8 @@ def _finding_lines(finding: FindingText) -> list[str]:
         if set(log_lines) <= set(printed_with_run):
             log_lines = log_lines[-1:]
     lines = [f"  {line}" for line in finding.lines]
-    return [finding.title, *lines[:1], *_quoted(log_lines), *lines[1:]]
+    drawing = (f"  {line}" for line in finding.drawing)
+    return [finding.title, *lines[:1], *drawing, *_quoted(log_lines), *lines[1:]]
 
 
 def _wrap(line: str, columns: int | None) -> list[str]:

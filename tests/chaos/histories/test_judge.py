@@ -5,6 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
+from kube_actors import chaos
 from kube_actors.chaos.record import Operation, OperationHistory, read_record, write_record
 from kube_actors.chaos.search.seeds import conclude
 from tests.chaos.judge.records import PLAN, WEB, operations, record
@@ -52,6 +53,20 @@ def test_a_saved_record_is_judged_alike(tmp_path):
     saved = write_record(tmp_path / "run.json.gz", record(operations=history))
     assert judged(read_record(saved).operations) == judged(history)
     assert "nobody appended 8" in judged(history)[1]
+
+
+def test_the_verdict_and_the_top_of_the_page_draw_the_cycle(tmp_path):
+    def transaction(key, other):
+        append = ["append", key, 1]
+        return "txn", [["r", other, None], append], [["r", other, []], append]
+
+    history = operations("list-append/serializable", [transaction(1, 2), transaction(2, 1)])
+    results = [conclude(PLAN, record(operations=history))]
+    headline, _ = chaos.headline(results, [])
+    assert "invalid for list-append/serializable (G2)" in headline
+    assert "  └───┘" in chaos.verdict_screen(results, [], headline, [])
+    page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
+    assert page.count("<pre>┌─▶ T1") == 2
 
 
 def test_an_identifier_of_an_earlier_run_counts():
