@@ -176,7 +176,7 @@ OWN_FILES = (
 """The writer, and the packages that write only to the kernel and to directories of their own."""
 RAW_WRITERS = {
     "chaos/run/clients/driver.py": {"open"},  # its pipes
-    "chaos/run/clients/file_client.py": {"write_bytes"},  # in its temporary directory
+    "chaos/run/clients/copies.py": {"write_bytes"},  # in its temporary directory
     # It deletes only its own entries, and renames a client's to free names.
     "operators/scenario_recorder/credentials.py": {
         "copy",

@@ -66,7 +66,7 @@ def test_the_verdict_and_the_top_of_the_page_draw_the_cycle(tmp_path):
     assert "invalid for list-append/serializable (G2)" in headline
     assert "  └───┘" in chaos.verdict_screen(results, [], headline, [])
     page = chaos.write_report(results, {}, tmp_path).read_text("utf-8")
-    assert page.count("<pre>┌─▶ T1") == 2
+    assert page.index("<pre>┌─▶ T1") < page.index("Timeline and logs of this run")
 
 
 def test_an_identifier_of_an_earlier_run_counts():
