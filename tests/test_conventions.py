@@ -66,6 +66,7 @@ ALLOWED = {
     "kube_actors/host/time_skipping/cycle_counter.py": {"time.sleep"},
     "kube_actors/host/time_skipping/file_times.py": {"time.sleep", "time.time_ns"},
     "kube_actors/host/time_skipping/kernel_times.py": {"time.time_ns"},
+    "kube_actors/host/time_skipping/start_times.py": {"time.time_ns"},
     "kube_actors/host/time_skipping/self_test.py": {"time.monotonic"},
     "kube_actors/host/time_skipping/tracer.py": {"time.sleep"},
     "kube_actors/host/time_skipping/vdso.py": {"time.time_ns"},

@@ -10,6 +10,7 @@ from kube_actors.host.time_skipping.descriptors import Descriptors
 from kube_actors.host.time_skipping.file_times import STATS, FileTimes
 from kube_actors.host.time_skipping.leak_checks import LeakChecks
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
+from kube_actors.host.time_skipping.start_times import StartTimes
 from kube_actors.host.time_skipping.syscalls import Syscall
 from kube_actors.host.time_skipping.threads import INTERRUPTIONS, Thread
 from kube_actors.host.time_skipping.timers import Timers
@@ -35,6 +36,7 @@ class Tree:
         self.all_threads, self._traced = self._by_number.values(), {root}
         self._foreign = frozenset(self.root.descriptors().values())
         self.timers, self.file_times = Timers(self.processes.values), FileTimes()
+        self._start_times = StartTimes(self.file_times)
         self.descriptors = Descriptors(root, self._foreign, self._traced)
         self.counters = CycleCounters(self._call_in)
         self._leak_checks = LeakChecks(self.all_threads)
@@ -174,6 +176,7 @@ class Tree:
         thread.woke()
         if call in STATS:
             self.file_times.correct(process, registers)
+            self._start_times.correct(process, thread.number, registers)
         elif call != Syscall.RT_SIGTIMEDWAIT:
             kernel_times.correct_result(process, registers, self.file_times)
         elif registers.words[ptrace.RAX] > 0:
