@@ -14,6 +14,7 @@ from kube_actors.workloads.convergent import (
 from kube_actors.workloads.linearizable import LockWorkload, RegisterWorkload
 from kube_actors.workloads.list_append import ListAppendWorkload
 from kube_actors.workloads.log import LogWorkload
+from kube_actors.workloads.queue import QueueWorkload
 from kube_actors.workloads.workload import Workload
 
 WORKLOADS: Final[dict[str, type[Workload]]] = {
@@ -25,6 +26,7 @@ WORKLOADS: Final[dict[str, type[Workload]]] = {
     "unique-ids": UniqueIdsWorkload,
     "log": LogWorkload,
     "lock": LockWorkload,
+    "queue": QueueWorkload,
     "list-append": ListAppendWorkload,
     **{
         name: type("ListAppendWorkload", (ListAppendWorkload,), {"name": name})
@@ -38,7 +40,7 @@ def find_workload(source: object) -> type[Workload]:
     """Return the workload for a built-in name, ``file.py:Class`` or a class. Raises LabError."""
     workload = source
     if isinstance(source, str):
-        workload = WORKLOADS.get(source) or _load(source)
+        workload = WORKLOADS.get(source) or load_class(source)
     if not isinstance(workload, type) or not issubclass(workload, Workload):
         raise LabError(f"the workload {source!r} is not a subclass of kube_actors.lab.Workload")
     for method in ("generate", "check"):
@@ -47,12 +49,18 @@ def find_workload(source: object) -> type[Workload]:
     return workload
 
 
-def _load(source: str) -> object:
+def load_class(source: str) -> object:
     """Run the file of ``file.py:Class``, and return that class or None. Raises LabError."""
     path, _, name = source.rpartition(":")
     if not path:
         raise LabError(f"unknown workload {source!r}; use file.py:Class or {', '.join(WORKLOADS)}")
     return load_from_file(path, name)
+
+
+def model_of(workload: type[Workload]) -> str:
+    """Return the ``sim check --model`` that reads a workload's history; "" for a user's class."""
+    name = next((name for name, builtin in WORKLOADS.items() if builtin is workload), "")
+    return "cas-register" if name == "register" else name
 
 
 def workload_of(node: type[Node], chosen: object = None) -> type[Workload]:

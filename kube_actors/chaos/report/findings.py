@@ -8,6 +8,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from kube_actors.chaos.judge import INVALID_HISTORY
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.dependencies import Dependency, find_dependencies
 from kube_actors.chaos.report.failed_checks import (
@@ -31,6 +32,8 @@ from kube_actors.chaos.report.summary import (
 
 _TEXT_CHARACTERS_MAX: Final = 190
 _OTHER_RUNS_MAX: Final = 2
+_ANOMALY_LINES_MAX: Final = 12
+"""A longer anomaly is printed only with its run."""
 
 
 class FindingText(NamedTuple):
@@ -43,6 +46,7 @@ class FindingText(NamedTuple):
         log_lines: The decisive lines of the logs, as (container, line).
         check: The failed check, if the finding is one.
         rows: The rows of the verdict that it describes.
+        drawing: The lines of an anomaly, which follow the first of the ``lines``.
     """
 
     title: str
@@ -51,6 +55,7 @@ class FindingText(NamedTuple):
     log_lines: Sequence[tuple[str, str]] = ()
     check: FailedCheck | None = None
     rows: Sequence[Row] = ()
+    drawing: Sequence[str] = ()
 
 
 class Findings(NamedTuple):
@@ -118,11 +123,13 @@ def _of_check(check: FailedCheck) -> FindingText:
         title += f" of {short_object(violation.object, run)}"
     title += f" under {faults_of(run)}" if run.injected else " before any fault"
     rows = [row for row in check.rows if not row.weakness.is_single_replica]
-    lines = []
+    lines, drawing = [], []
     # Except beside a limit, a row's cause repeats the violation.
     if violation.invariant in LIMIT_CHECKS or not rows:
-        text = without_log_lines(with_names(violation.text, run), run).partition("\n")[0]
+        text, *more = without_log_lines(with_names(violation.text, run), run).split("\n")
         lines.append(textwrap.shorten(text, _TEXT_CHARACTERS_MAX, placeholder=" …"))
+        if violation.invariant == INVALID_HISTORY and len(more) <= _ANOMALY_LINES_MAX:
+            drawing = list(filter(None, more))
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
@@ -134,7 +141,7 @@ def _of_check(check: FailedCheck) -> FindingText:
         lines.append(f"the same check failed in {counted(len(others), 'more run')}{examples}")
     log_lines = [line for row in rows for line in row.weakness.log_lines]
     crashes = crashes_behind(violation, run)
-    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows)
+    return FindingText(title, run, lines, log_lines or log_lines_of(crashes), check, rows, drawing)
 
 
 def _of_rows(group: Sequence[Row]) -> FindingText:

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.plan import Group, Page, Visit, short_name
 from kube_actors.chaos.record import Exit
+from kube_actors.chaos.report.audits import summarize_operations
 from kube_actors.chaos.report.dependencies import find_dependencies, untested_stores
 from kube_actors.chaos.report.failed_checks import failed_checks
 from kube_actors.chaos.report.names import run_title, short_object, with_names
@@ -173,7 +174,14 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _visits(results: Sequence[Result]) -> dict[str, Visit]:
-    return {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    """Return the visits, but for those that a store with a client file need not answer."""
+    visits = {name: visit for run in reversed(results) for name, visit in run.visits.items()}
+    measured = {name for run in results for name in run.traffic}
+    return {
+        name: visit
+        for name, visit in visits.items()
+        if f"{name}:writes" not in measured or (visit.pages and not visit.is_broken)
+    }
 
 
 def services_with_only_errors(results: Sequence[Result]) -> list[str]:
@@ -187,6 +195,9 @@ def _wrong_data(results: Sequence[Result]) -> Iterator[str]:
     for count, fate in ((lost, "lost"), (doubled, "applied twice")):
         if count:
             yield f"{count:,} acknowledged write{' was' if count == 1 else 's were'} {fate}"
+    invalid = [run.history for run in results if run.history and run.history.anomaly]
+    if names := dict.fromkeys(each.anomaly.name for each in invalid if each.anomaly):
+        yield f"the history is invalid for {invalid[0].model} ({', '.join(names)})"
 
 
 def folded(rows: Sequence[Row]) -> list[list[Row]]:
@@ -264,6 +275,8 @@ def notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
         if unread:
             runs = counted(unread, "run")
             lines[-1] += f"; not counting {runs} that ended before the final reads"
+    if histories := [result.history for result in results if result.history]:
+        lines.append(summarize_operations(histories))
     if text := describe_reads([result.reads for result in results if result.reads]):
         lines.append(f"reads: {text}")
     lines += (f"warning: {text}" for text in dict.fromkeys(warnings))
