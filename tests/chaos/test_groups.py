@@ -219,7 +219,8 @@ def test_both_members_of_a_pair_crash_while_ahead_unless_one_is_known_to_lead(
 )
 def test_clocks_jump_only_under_a_workload_or_on_request(workload, wanted, possible, count):
     app, _, groups = group_of(3)
-    plan = evolve(REAL, client=ClientFile(Path("client.py"), workload=workload), faults=wanted)
+    functions = dict.fromkeys(("acquire", "release") if workload else ("write", "read"), ())
+    plan = evolve(REAL, client=ClientFile(Path("client.py"), functions=functions), faults=wanted)
     injected = [
         each.schedule.entries[0].fault for each in sweep(plan, app, (), possible, 0, groups)
     ]
