@@ -138,7 +138,7 @@ async def test_a_client_file_keeps_its_settings_and_its_functions(texts):
     file = read_client(texts / "client.py")
     assert (file.settle_s, file.watch_s) == (30, 5)
     async with copy_of(file) as copy:
-        assert await copy.call("setup", None, 60) == {}
-        assert await copy.call("write", "a", 60) == {}
-        assert await copy.call("read", None, 60) == {"values": ["table", "a"]}
-        assert await copy.call("read_member", "pod", 60) == {"values": ["pod", "table", "a"]}
+        assert await copy.call("setup", [], 60) == {}
+        assert await copy.call("write", ["a"], 60) == {}
+        assert await copy.call("read", [], 60) == {"values": ["table", "a"]}
+        assert await copy.call("read_member", ["pod"], 60) == {"values": ["pod", "table", "a"]}

@@ -9,6 +9,7 @@ import anyio
 
 from kube_actors.chaos.plan import WriteCheck
 from kube_actors.chaos.record import (
+    UNANSWERED,
     NoFirstResponse,
     OperationHistory,
     Read,
@@ -149,7 +150,8 @@ class Writer:
     async def burst(self, count: int = _BURST_WRITES) -> None:
         """Write a few values without a pause, so that their packets stand out from all others."""
         for _ in range(count):
-            if await self._write():
+            # A standby's refusal is quick, and the next write may reach the primary.
+            if await self.write() in UNANSWERED:
                 return
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
