@@ -6,6 +6,8 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+from attrs import evolve
+
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.exemptions import (
     DUPLICATE_DELIVERY,
@@ -78,18 +80,35 @@ def _find_anomaly(model: str, calls: Sequence[Call]) -> Anomaly | None:
 
 def final_reads_left_s(settle_s: float, history: OperationHistory) -> float:
     """Return for how much longer the final reads must be repeated; 0 if they have a result."""
-    final = [each for each in history.operations if each.final]
-    if not any(each.outcome == "ok" for each in final):
+    if _missing_final_reads(history):
         return math.inf
     calls = calls_of(history)
     is_drained = history.model != "queue" or consistency.audit_queue(calls).is_drained
     with suppress(Undecided):
-        if not is_drained or _find_anomaly(history.model, calls):
-            reads = {each.function for each in final}
-            updates = (each for each in history.operations if each.function not in reads)
-            since_s = max((each.ended_s for each in updates), default=final[0].began_s)
-            return max(since_s + settle_s - final[0].began_s, 0)
+        if is_drained and not _may_settle(history.model, calls):
+            return 0
+        final = [each for each in history.operations if each.final]
+        reads = {_request(each) for each in final}
+        others = (each for each in history.operations if _request(each) not in reads)
+        since_s = max((each.ended_s for each in others), default=final[0].began_s)
+        return max(since_s + settle_s - final[0].began_s, 0)
     return 0
+
+
+def _may_settle(model: str, calls: Sequence[Call]) -> bool:
+    """Check whether a history is wrong only because its last reads are the final ones."""
+    if not _find_anomaly(model, calls):
+        return False
+    return not _find_anomaly(model, [evolve(call, final=False) for call in calls])
+
+
+def _request(operation: Operation) -> tuple[str, int, str]:
+    return operation.function, operation.key, repr(operation.value)
+
+
+def _missing_final_reads(history: OperationHistory) -> int:
+    final = (each for each in history.operations if each.final and each.outcome == "ok")
+    return max(history.final_reads - len(set(map(_request, final))), 0)
 
 
 def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]:
@@ -133,9 +152,8 @@ def _doubt(history: OperationHistory, overlapping: int) -> str:
         return f"only {successes.total():,} of {len(operations):,} operations succeeded"
     if overlapping < _OVERLAPS_MIN:
         return f"only {overlapping} of {len(operations):,} operations overlapped with another"
-    final = [each.outcome for each in operations if each.final]
-    if final and "ok" not in final:
-        return "no final read succeeded"
+    if unread := _missing_final_reads(history):
+        return f"{unread:,} of {history.final_reads:,} final reads never succeeded"
     if history.model.startswith("list-append"):
         steps = [step for each in operations if each.outcome == "ok" for step in each.result]
         if not any(step[0] == "r" and step[2] for step in steps):

@@ -46,6 +46,7 @@ class OperationHistory:
         subject: The Service or workload that got the operations.
         functions: The kinds of operation of which some must succeed.
         earlier: The operations of earlier runs on the same application that still matter.
+        final_reads: How many different final reads must succeed.
     """
 
     model: str
@@ -53,3 +54,4 @@ class OperationHistory:
     functions: tuple[str, ...]
     operations: tuple[Operation, ...]
     earlier: tuple[Operation, ...] = ()
+    final_reads: int = 0

@@ -16,7 +16,7 @@ def describe_audit(audit: HistoryAudit) -> str:
     if (anomaly := audit.anomaly) is None:
         return f"the history is neither valid nor invalid for {audit.model}: {audit.doubt}"
     text = f"{anomaly.name}: {anomaly.text}"
-    if audit.model.startswith("list-append"):
+    if audit.model.startswith("list-append") and anomaly.name != "lost-append":
         level = audit.model.partition("/")[2] or LEVELS[-1]
         text = f"{anomaly.name}, which {level} forbids: {anomaly.text}"
     elif anomaly.name == "linearizability":

@@ -119,7 +119,7 @@ def headline(
         parts += _lesser_weaknesses(others)
     parts += _doubts(results)
     if singles:
-        count = len({row.weakness.subject for row in singles})
+        count = len({row.weakness.subject.partition(":")[0] for row in singles})
         longest = row_outage(max(singles, key=lambda row: row.weakness.outage_s))
         parts.append(f"{counted(count, 'single replica')} had an outage of up to {longest}")
     if not is_complete:

@@ -32,7 +32,10 @@ class _Read(NamedTuple):
 
 
 def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anomaly | None:
-    """Return the worst anomaly that an isolation level forbids."""
+    """Return the worst anomaly that an isolation level forbids.
+
+    Most levels allow any read to be stale. But a final read must have each acknowledged append.
+    """
     by_key(history, "txn")  # Rejects calls of any other function.
     key_histories = _key_histories(history)
     anomalies: dict[str, Anomaly] = {}
@@ -68,6 +71,8 @@ def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anoma
         for name in _FORBIDDEN[implied_level]:
             if name in anomalies:
                 return anomalies[name]
+    if "lost-append" in anomalies:
+        return anomalies["lost-append"]
     if real_time_cycle and not cycle:
         name, cycle_edges = real_time_cycle
         return draw_cycle(f"{name}-realtime", history, cycle_edges)
@@ -159,6 +164,8 @@ class _KeyHistory:
             if not self._is_prefix(read):
                 yield from self._bad_elements(read)
                 yield self._divergence(read)
+            if self._history[reader].final:
+                yield from self._lost_appends(read)
             all_appends = self._appends.get(reader, ())
             visible_appends = tuple(element for element in all_appends if element in elements)
             if visible_appends != own_appends:
@@ -224,6 +231,14 @@ class _KeyHistory:
                     culprit = f"{self._txn_name(writer)} appended {brief(appended)}"
                     yield self._anomaly("internal", read, f"but {culprit}", writer)
             seen.add(element)
+
+    def _lost_appends(self, read: _Read) -> Iterator[Anomaly]:
+        began = self._history[read.reader].invoked
+        for element, writer in self.writers.items():
+            call = self._history[writer]
+            if call.outcome == "ok" and call.returned < began and element not in read.elements:
+                detail = f"without the {brief(element)} that {self._txn_name(writer)} had committed"
+                yield self._anomaly("lost-append", read, f"at the end, {detail}", writer)
 
     def _is_prefix(self, read: _Read) -> bool:
         return read.elements == self.order[: len(read.elements)]

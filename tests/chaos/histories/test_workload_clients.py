@@ -2,6 +2,7 @@
 
 import json
 from collections import defaultdict, deque
+from copy import deepcopy
 from pathlib import Path
 from random import Random
 
@@ -177,17 +178,19 @@ def clients_of(store, model, seed=0, connect=(), functions=None):
     return WorkloadClients(file, log, lambda name: Copy(store, random), pods, random)
 
 
-async def run(clients, store, *, crashes=True):
+async def run(clients, store, *, crashes=True, down_s=10):
     """Make a run as the runner does, and return its audit, its observations and a dead member."""
     if crashes:
         await clients.overlap(keeps_lock=True)
         store.is_down = True
         await clients.overlap(keeps_lock=True)
-        for _ in range(10):
+        for _ in range(down_s):
             assert await clients.write()
             await anyio.sleep(1)
         store.crash()
         store.is_down = False
+        for _ in range(20):
+            await clients.write()
     await clients.overlap()
     failure = await clients.await_answers(30)
     await clients.read_back(60, reads_left_s)
@@ -226,6 +229,78 @@ async def test_what_a_crash_forgets_is_found_in_a_later_run_too(model):
     assert (await run(clients, store, crashes=False))[0].anomaly is None
     clients.carry_over()
     assert (await run(clients, store))[0].anomaly is not None
+
+
+class LosesOneKey(Store):
+    """Loses one key that it had before the outage, during which nothing takes effect."""
+
+    def serves(self, address, function):
+        if self.is_down:
+            self.kept = getattr(self, "kept", None) or deepcopy((self.values, self.lists))
+        return not self.is_down
+
+    def crash(self):
+        self.values, self.lists = self.kept
+        for data in (self.values, self.lists):
+            data.pop(min(data, default=0), None)
+
+
+@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("model", ["register", "list-append/read-committed"])
+async def test_the_loss_of_any_key_is_found_after_a_long_outage(model, seed):
+    clients = clients_of(store := LosesOneKey(), model, seed)
+    await clients.begin(60)
+    assert (await run(clients, store, down_s=100))[0].anomaly is not None
+
+
+async def test_an_append_that_was_never_stored_fails_even_if_it_can_be_ordered_last():
+    class Drops(Store):
+        async def transact(self, steps):
+            is_dropped = len(steps) == 1 and steps[0][0] == "append"
+            return steps if is_dropped else await super().transact(steps)
+
+    clients = clients_of(store := Drops(), "list-append/serializable")
+    await clients.begin(60)
+    assert (await run(clients, store, crashes=False))[0].anomaly.name == "lost-append"
+
+
+async def test_a_key_that_can_no_longer_be_read_leaves_the_history_unknown():
+    class Damaged(Store):
+        async def get(self, key):
+            if key in getattr(self, "damaged", ()):
+                raise LookupError("a bad checksum")
+            return await super().get(key)
+
+        def crash(self):
+            self.damaged = {max(key for key in self.values if key < 3)}
+
+    clients = clients_of(store := Damaged(), "register")
+    await clients.begin(60)
+    assert "final reads never succeeded" in (await run(clients, store))[0].doubt
+
+
+async def test_elements_that_each_client_has_fetched_ahead_are_not_lost():
+    store, random = Store(), Random(0)
+
+    class Prefetching(Copy):
+        ahead = None
+
+        async def call(self, function, *arguments, **options):
+            reply = await super().call(function, *arguments, **options)
+            if function == "dequeue" and self.ahead is None:
+                self.ahead = reply["result"]
+                reply = await super().call(function, *arguments, **options)
+            if function == "dequeue":
+                reply["result"], self.ahead = self.ahead, reply["result"]
+            return reply
+
+    functions = dict.fromkeys(("enqueue", "dequeue"), ())
+    file = ClientFile(Path("client.py"), settle_s=10, functions=functions)
+    log = OperationLog("queue", functions, 0)
+    clients = WorkloadClients(file, log, lambda name: Prefetching(store, random), pods, random)
+    await clients.begin(60)
+    audit, *_ = await run(clients, store, crashes=False)
+    assert (audit.anomaly, audit.doubt) == (None, "")
 
 
 async def test_a_lock_that_only_the_old_primary_granted_is_contested_on_the_new_one():

@@ -17,7 +17,8 @@ _READS: Final = 0.4
 _CAS: Final = 0.25
 _DEQUEUES: Final = 0.3
 """Fewer than enqueues, so that a fault finds elements in the queue."""
-_KEYED: Final = {WORKLOADS[name].generate for name in ("register", "lock", "list-append")}
+_REGISTERS, _LISTS = WORKLOADS["register"].generate, WORKLOADS["list-append"].generate
+_KEYED: Final = {_REGISTERS, _LISTS, LockWorkload.generate}
 """The generators whose keys ``Mix.first_key`` moves."""
 
 
@@ -35,6 +36,7 @@ class OperationLog:
         reads = _DEQUEUES if self._class.drains else _READS
         self._mix = Mix(KEYS, reads, _CAS if "cas" in functions else 0.0)
         self._ids, self._positions = count(1), count(1)
+        self._final_count = 0
         self._earlier: list[Operation] = []
         self._answered: set[int] = set()
         self.operations: list[Operation] = []
@@ -75,8 +77,26 @@ class OperationLog:
         return self.is_disturbed and (client != 1 or self._has_unknown_removal)
 
     def final_reads(self) -> list[Request]:
-        """Return the requests of a round of final reads."""
-        return list(_guarded(self._workload.final_reads))
+        """Return the requests of a round of final reads: the workload's, or a read of each key."""
+        if own := list(_guarded(self._workload.final_reads)):
+            return own
+        if self._class.generate is _REGISTERS:
+            keys = {each.key for each in self.operations if each.function != "read"}
+            return [Request(0, "read", key=key) for key in sorted(keys)]
+        if self._class.generate is _LISTS:
+            steps = (step for each in self.operations for step in each.value)
+            keys = {key for function, key, _ in steps if function == "append"}
+            return [Request(0, "txn", (("r", key, None),)) for key in sorted(keys)]
+        return []
+
+    def retire_registers(self) -> None:
+        """Replace all registers but one by new keys, so that no write covers up what they lose."""
+        if self._class.generate is _REGISTERS:
+            self._move_keys(KEYS - 1)
+
+    def _move_keys(self, count: int) -> None:
+        mix = self._workload.mix
+        self._workload.mix = evolve(mix, first_key=mix.first_key + count)
 
     def add_lock(self) -> int | None:
         """Replace the oldest key of a lock workload by a new key, and return that.
@@ -85,9 +105,8 @@ class OperationLog:
         """
         if not isinstance(self._workload, LockWorkload):
             return None
-        mix = self._workload.mix
-        self._workload.mix = evolve(mix, first_key=mix.first_key + 1)
-        return mix.first_key + mix.keys
+        self._move_keys(1)
+        return self._workload.mix.first_key + KEYS - 1
 
     def held_by(self, client: int) -> Request | None:
         """Return the request by which a client may hold a lock."""
@@ -120,8 +139,9 @@ class OperationLog:
         if is_lost_release and isinstance(self._workload, LockWorkload):
             self._workload.give_up(operation.client)
 
-    def begin_final_round(self) -> None:
-        """Make the final reads so far ordinary reads."""
+    def begin_final_round(self, count: int) -> None:
+        """Make the final reads so far ordinary reads. The next round has ``count`` requests."""
+        self._final_count = count
         self.operations = [
             each._replace(final=False) if each.final else each for each in self.operations
         ]
@@ -136,7 +156,8 @@ class OperationLog:
             )
 
         own, earlier = shifted(self.operations), shifted(self._earlier)
-        return OperationHistory(self._model, subject, tuple(self.functions), own, earlier)
+        functions = tuple(self.functions)
+        return OperationHistory(self._model, subject, functions, own, earlier, self._final_count)
 
     def carry_over(self) -> None:
         """Begin the next run, and keep only what its checker needs of this run.
@@ -144,11 +165,13 @@ class OperationLog:
         New keys make it independent. An identifier must differ from all earlier ones, and an old
         element of a queue may yet be delivered. A user's workload keeps its whole history.
         """
-        self.begin_final_round()
+        self.begin_final_round(0)
         done, self.operations = self.operations, []
         self.is_disturbed = self._has_unknown_removal = False
         if self._class.generate in _KEYED:
-            self._workload = _guarded(self._class, evolve(self._mix, first_key=next(self._ids)))
+            # No run uses more keys, beyond its current ones, than it has operations.
+            first_key = self._workload.mix.first_key + KEYS + len(done)
+            self._workload = _guarded(self._class, evolve(self._mix, first_key=first_key))
         elif self._class is WORKLOADS["queue"] and self._model == "queue":
             enqueues = (each for each in done if each.function == "enqueue")
             self._earlier += (each._replace(outcome="info", returned=0) for each in enqueues)

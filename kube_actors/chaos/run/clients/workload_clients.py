@@ -1,7 +1,7 @@
 """The clients of a workload: copies of the user's file that make operations at the same time."""
 
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from random import Random
 from typing import Final
@@ -9,10 +9,11 @@ from typing import Final
 import anyio
 from attrs import define
 
-from kube_actors.chaos.plan import ClientFile, Objects, name_of, pods_by_workload
+from kube_actors.chaos.plan import ClientFile, Objects
 from kube_actors.chaos.record import TIMED_OUT, NoFirstResponse, OperationHistory, Rejection
 from kube_actors.chaos.run.clients.calls import Answer, Opaque, WrongResult, call_of, is_read
 from kube_actors.chaos.run.clients.copies import START_S, BrokenClient, Copy, MakeCopy
+from kube_actors.chaos.run.clients.members import UNBOUND, Member, Members
 from kube_actors.chaos.run.clients.operation_log import KEYS, OperationLog
 from kube_actors.chaos.run.clients.writer import LAG_S, POLL_S, WRITE_S, WRITERS, ReadsLeft
 from kube_actors.consensus import Request
@@ -62,14 +63,13 @@ class WorkloadClients:
         random: Random,
     ) -> None:
         self._file, self._log, self._make_copy = file, log, make_copy
-        self._objects, self._random = objects, random
+        self._members, self._random = Members(objects), random
         self.subject = ""
         self.unread: dict[str, Rejection] = {}
         self._clients: list[_Client] = []
         self._regulars = [self._add_client() for _ in range(_CLIENTS)]
         self._keepers = deque[_Client](maxlen=KEYS - 1)
         """The clients that keep a lock through the faults. One key is always left to the others."""
-        self._stores: list[str] = []
         self._members_before = self._turn = self._steps = self._bursts = 0
         self._updated = anyio.Event()
         """Set, and replaced, whenever an update is answered."""
@@ -114,10 +114,8 @@ class WorkloadClients:
 
     async def _set_up(self) -> Rejection | None:
         """Call ``setup`` once. A bound client tries each pod, since only a primary may accept."""
-        workloads = pods_by_workload(self._objects())
-        addresses = self._addresses(workloads).values() if self._file.takes_address else [""]
-        rejection = _NO_MEMBER
-        for address in addresses:
+        pods, rejection = self._members.of_workloads(self._members.workloads()), _NO_MEMBER
+        for _, address in pods if self._file.takes_address else [UNBOUND]:
             reply = await self._clients[0].copy.call("setup", (), START_S, address=address)
             if not isinstance(reply, Rejection):
                 return None
@@ -126,19 +124,20 @@ class WorkloadClients:
 
     async def _find_stores(self) -> None:
         """Try a bound client on the pods of each workload that has not answered yet."""
-        for workload in pods_by_workload(self._objects()) if self._file.takes_address else ():
-            for member in self._addresses([workload]).items():
-                if workload in self._stores:
+        members, stores = self._members, self._members.stores
+        for workload in members.workloads() if self._file.takes_address else ():
+            for member in members.of_workloads([workload]):
+                if workload in stores:
                     break
                 if rejection := await self._try_member(member):
                     self.unread[workload] = rejection
                 else:
-                    self._stores.append(workload)
+                    stores.append(workload)
                     self.unread.pop(workload, None)
-        while len(self._regulars) < min(len(self._addresses(self._stores)), _CLIENTS_MAX):
+        while len(self._regulars) < min(len(members.of_workloads(stores)), _CLIENTS_MAX):
             self._regulars.append(self._add_client())
 
-    async def _try_member(self, member: tuple[str, str]) -> Rejection | None:
+    async def _try_member(self, member: Member) -> Rejection | None:
         client = self._clients[0]
         for _ in range(_BURST_FAILURES):
             await self._operate(client, self._log.next_request(client.number), member)
@@ -197,7 +196,7 @@ class WorkloadClients:
         first = self._turn % len(self._clients)
         in_turn = (*self._clients[first:], *self._clients[:first])
         free = (each for each in in_turn if not each.idle and each not in self._keepers)
-        return next((each for each in free if self._member_of(each)[0] not in tried), None)
+        return next((each for each in free if self._member_of(each).pod not in tried), None)
 
     async def burst(self) -> None:
         """Make updates one after the other, so that their packets stand out from all others."""
@@ -214,7 +213,9 @@ class WorkloadClients:
             return
         if keeps_lock:
             self._log.is_disturbed, self._key_to_keep = True, self._log.add_lock()
+            self._log.retire_registers()
         await self._answering_members()
+        self._log.retire_registers()
 
     async def _answering_members(self) -> set[str]:
         """Send a burst, and return the members that answered; "" stands for unbound clients."""
@@ -277,7 +278,7 @@ class WorkloadClients:
                 return
 
     async def _operate(
-        self, client: _Client, request: Request, member: tuple[str, str], *, final: bool = False
+        self, client: _Client, request: Request, member: Member, *, final: bool = False
     ) -> Answer:
         """Call the file for a request, and log the operation. Raises BrokenClient."""
         client.member, address = member
@@ -315,22 +316,11 @@ class WorkloadClients:
         self._log.complete(number, request, *answer, error_text, now_s())
         return answer
 
-    # -- the members
-
-    def _addresses(self, workloads: Iterable[str]) -> dict[str, str]:
-        """Map the running pods of some workloads, ready or not, to their addresses."""
-        grouped = pods_by_workload(self._objects())
-        pods = sorted((pod for name in workloads for pod in grouped.get(name, ())), key=name_of)
-        running = (pod for pod in pods if pod["status"].get("phase") == "Running")
-        return {name_of(p): p["status"]["podIP"] for p in running if p["status"].get("podIP")}
-
-    def _member_of(self, client: _Client) -> tuple[str, str]:
-        """Return the name and the address of the pod to which a client is bound, if it is."""
-        members = list(self._addresses(self._stores).items()) if self._stores else []
-        return members[(client.number - 1) % len(members)] if members else ("", "")
+    def _member_of(self, client: _Client) -> Member:
+        return self._members.of_client(client.number)
 
     def _members_in_use(self) -> set[str]:
-        return {self._member_of(client)[0] for client in self._regulars}
+        return {self._member_of(client).pod for client in self._regulars}
 
     # -- the end
 
@@ -367,16 +357,20 @@ class WorkloadClients:
         """Make the workload's final reads in rounds, until ``reads_left_s`` or the time is up."""
         deadline_s = anyio.current_time() + timeout_s
         while requests := self._log.final_reads():
-            self._log.begin_final_round()
+            self._log.begin_final_round(len(requests))
             # A dequeue that fails excuses a loss, so only clients that have just worked may try.
-            readers = {c.member: c for c in self._regulars if not c.rejection}
-            for client in readers.values():
+            readers = [client for client in self._regulars if not client.rejection]
+            if not self._log.drains:  # Each client of a queue may have fetched elements ahead.
+                readers = list({client.member: client for client in readers}.values())
+            for client in readers:
                 for request in requests:
                     await self._read_finally(client, request)
+                    if client.rejection:
+                        break
             if anyio.current_time() >= deadline_s or not reads_left_s(self._file, self.history(0)):
                 return
             await anyio.sleep(POLL_S)
-            if any(client.rejection for client in readers.values()) or not readers:
+            if any(client.rejection for client in readers) or not readers:
                 await self._answering_members()
 
     async def _read_finally(self, client: _Client, request: Request) -> None:

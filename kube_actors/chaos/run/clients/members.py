@@ -1,0 +1,45 @@
+"""The pods to which clients are bound, if the ``connect`` of their file takes an address."""
+
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple
+
+from kube_actors.chaos.plan import Objects, name_of, pods_by_workload
+
+
+class Member(NamedTuple):
+    """A pod, and its IP address."""
+
+    pod: str
+    address: str
+
+
+UNBOUND: Final = Member("", "")
+
+
+class Members:
+    """Looks the pods up for each operation, since faults replace them.
+
+    Attributes:
+        stores: The workloads over whose pods the clients are spread.
+    """
+
+    def __init__(self, objects: Callable[[], Objects]) -> None:
+        self._objects = objects
+        self.stores: list[str] = []
+
+    def workloads(self) -> list[str]:
+        """Return all workloads of the application."""
+        return list(pods_by_workload(self._objects()))
+
+    def of_workloads(self, workloads: Iterable[str]) -> list[Member]:
+        """Return the running pods of some workloads, ready or not."""
+        grouped = pods_by_workload(self._objects())
+        pods = (pod for name in workloads for pod in grouped.get(name, ()))
+        running = (pod for pod in pods if pod["status"].get("phase") == "Running")
+        found = (Member(name_of(pod), pod["status"].get("podIP", "")) for pod in running)
+        return sorted(member for member in found if member.address)
+
+    def of_client(self, number: int) -> Member:
+        """Return the member of the client with a number from 1; ``UNBOUND`` if there is none."""
+        members = self.of_workloads(self.stores) if self.stores else []
+        return members[(number - 1) % len(members)] if members else UNBOUND
