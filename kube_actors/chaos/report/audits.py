@@ -29,8 +29,8 @@ def _advice(anomaly: Anomaly) -> Iterator[str]:
     held_s = max(grants, default=0) - min(grants, default=0)
     if anomaly.name == "mutual-exclusion" and held_s >= _LONG_HOLD_S:
         yield (
-            f"The first holder had kept the lock for {held_s:.0f} s. A lock that expires, or ends "
-            "with its session, does not exclude a holder that is slow."
+            f"The first holder had kept the lock for {held_s:.0f} s. It was not told if the lock "
+            "expired, ended with its session, or was lost in a crash or a failover."
         )
 
 
