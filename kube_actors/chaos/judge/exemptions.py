@@ -72,16 +72,16 @@ VANISHED_READ: Final = Exemption(
 )
 UNDECIDED_HISTORY: Final = Exemption(
     "undecided-history",
-    "The pods' history is too hard to judge or has no completed operation, and `--model` was not "
-    "given.",
+    "The pods' history is too hard to judge, or none of its operations or reads completed, and "
+    "`--model` was not given.",
 )
 DUPLICATE_DELIVERY: Final = Exemption(
     "duplicate-delivery", "A queue delivered an element more than once, which most queues may."
 )
 UNANSWERED_DEQUEUE: Final = Exemption(
     "unanswered-dequeue",
-    "An acknowledged element never came out of a queue, but a dequeue with an unknown outcome may "
-    "have taken it.",
+    "Under faults, one or two acknowledged elements never came out of a queue, but dequeues with "
+    "an unknown outcome may have taken them.",
 )
 MISSED_FAULT: Final = Exemption(
     "missed-fault",

@@ -33,6 +33,10 @@ UNKNOWN_HISTORY: Final = "unchecked-history"
 _SUCCESSES_MIN: Final = 20
 _SUCCESS_SHARE_MIN: Final = 0.02
 _OVERLAPS_MIN: Final = 10
+_EXCUSED_MAX: Final = 2
+"""Faults meet one dequeue, and the drain may meet a dead connection. More is no bad luck."""
+_OTHER_MODELS: Final = {"generate": "unique-ids", "enqueue": "queue"}
+"""The model of a pods' history with a function that no sequential specification has."""
 _TOO_HARD: Final = "the checker could not decide: too many operations have an unknown outcome"
 _NOT_DRAINED: Final = "the final dequeues never found the queue empty"
 
@@ -108,7 +112,7 @@ def _request(operation: Operation) -> tuple[str, int, str]:
 
 def _missing_final_reads(history: OperationHistory) -> int:
     final = (each for each in history.operations if each.final and each.outcome == "ok")
-    return max(history.final_reads - len(set(map(_request, final))), 0)
+    return max(history.final_reads - len({(each.member, _request(each)) for each in final}), 0)
 
 
 def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]:
@@ -129,7 +133,10 @@ def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]
         queue = consistency.audit_queue(calls)
         duplicates = len(queue.duplicated)
         found += [Exempted(DUPLICATE_DELIVERY, history.subject)] if duplicates else []
-        found += [Exempted(UNANSWERED_DEQUEUE, history.subject)] if queue.excused else []
+        if len(queue.excused) > (_EXCUSED_MAX if record.injections else 0):
+            doubt = doubt or _describe_excused(history, len(queue.excused))
+        elif queue.excused:
+            found.append(Exempted(UNANSWERED_DEQUEUE, history.subject))
         if not queue.is_drained:
             doubt = doubt or _NOT_DRAINED
     counts = outcomes["ok"], outcomes["fail"], outcomes["info"], overlapping
@@ -140,6 +147,16 @@ def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]
     elif doubt and not record.stop:
         found.insert(0, RunFinding(UNKNOWN_HISTORY, history.subject, record.end_s, audit))
     return audit, found
+
+
+def _describe_excused(history: OperationHistory, count: int) -> str:
+    errors = Counter(each.error for each in history.operations if each.function == "dequeue")
+    del errors[""]
+    reason = max(errors, key=errors.__getitem__, default="did not return")
+    return (
+        f"{count:,} of the acknowledged elements never came out, and may have gone with dequeues "
+        f"that {reason}"
+    )
 
 
 def _doubt(history: OperationHistory, overlapping: int) -> str:
@@ -195,6 +212,9 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
     if name and name not in MODELS:
         return _judge_calls_of_pods(name, record)
     events = linearizability.read_history(record.history)
+    other = next((_OTHER_MODELS[e.function] for e in events if e.function in _OTHER_MODELS), "")
+    if other and not name:
+        return _judge_calls_of_pods(other, record)
     for model in [MODELS[name]] if name else MODELS.values():
         with suppress(*() if name else (HistoryError,)):
             operations = linearizability.operations(events, model)
@@ -203,6 +223,9 @@ def judge_pods_history(plan: Plan, record: Record) -> tuple[str, Observations]:
         raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
     judgement = linearizability.check_operations(operations, model)
     is_judged = judgement.verdict is not Verdict.UNDECIDED and any(op.known for op in operations)
+    reads = {event.type for event in events if model.is_read(event.function)}
+    if reads and "ok" not in reads and judgement.verdict is not Verdict.NOT:
+        is_judged = False  # Writes alone are linearizable in any system.
     if not (is_judged or name):
         return "", [Exempted(UNDECIDED_HISTORY, model.name)]
     check = f"linearizability ({model.name})" if is_judged else ""
@@ -218,9 +241,10 @@ def _judge_calls_of_pods(model: str, record: Record) -> tuple[str, Observations]
     events = linearizability.read_history(record.history, transactions=has_transactions)
     calls = consistency.pair_events(events)
     outcomes = Counter(call.outcome for call in calls)
-    anomaly, doubt = None, "" if outcomes["ok"] else "no operation succeeded"
+    unproven = {call.function for call in calls} - {c.function for c in calls if c.outcome == "ok"}
+    anomaly, doubt = None, f"no {min(unproven)} succeeded" if unproven else ""
     if model == "queue" and not consistency.audit_queue(calls).is_drained:
-        doubt = _NOT_DRAINED
+        doubt = doubt or _NOT_DRAINED
     try:
         anomaly = _find_anomaly(model, calls)
     except Undecided:

@@ -22,6 +22,8 @@ from kube_actors.serialization import Malformed, in_unit
 
 _WAITS: Final = {"SETTLE": "settle_s", "WATCH": "watch_s"}
 _WAIT_S_MAX: Final = 86_400
+_FROM_LIBRARIES: Final[Functions] = {"write": ("value",), "read": (), "cas": ("key", "old", "new")}
+"""The functions that count if a library has them. Names such as ``get`` are too common for that."""
 
 
 def read_client(path: Path) -> ClientFile:
@@ -40,7 +42,7 @@ def read_client(path: Path) -> ClientFile:
                 if name in _WAITS:
                     waits[_WAITS[name]] = _wait_s(value, f"{path}:{node.lineno}: {name}")
                     settings[name] = getattr(value, "value", None)
-    functions = _functions(module, path.absolute().parent, (path.stem,))
+    functions = _functions(module, (path.absolute(),))
     interpreter = _interpreter(source, path)
     return ClientFile(path.absolute(), interpreter, settings=settings, functions=functions, **waits)
 
@@ -63,31 +65,33 @@ def check_model(model: str, client: ClientFile | None) -> None:
         generator_class(workload, client.functions)
 
 
-def _functions(module: ast.Module, directory: Path, importers: tuple[str, ...]) -> Functions:
+def _functions(module: ast.Module, paths: tuple[Path, ...]) -> Functions:
     """Return what a module defines, or imports from the user's modules beside it.
 
-    Libraries have names such as ``get`` and ``connect`` too, so only ``write`` and ``read`` count
-    if they come from one.
+    ``paths`` has the files from the client file to this module, each importing the next.
     """
     found: dict[str, tuple[str, ...]] = {}
     for node in _top_level(module.body):
         match node:
             case ast.FunctionDef(name, parameters) | ast.AsyncFunctionDef(name, parameters):
                 found[name] = _names(parameters)
-            case ast.Assign(targets, value):
+            case ast.Assign(value=value) | ast.AnnAssign(value=ast.expr() as value):
+                targets = node.targets if isinstance(node, ast.Assign) else [node.target]
                 names = (n for target in targets for n in ast.walk(target))
                 own = _names(value.args) if isinstance(value, ast.Lambda) else ()
                 own = found.get(value.id, own) if isinstance(value, ast.Name) else own
                 found |= {each.id: own for each in names if isinstance(each, ast.Name)}
-            case ast.ImportFrom(str(source), aliases) if source not in importers:
-                neighbour = _parse_neighbour(source, directory)
-                theirs: Functions = {"write": ("value",), "read": ()}
+            case ast.ImportFrom(source, aliases, level):
+                base = paths[-1].parents[level - 1] if 0 < level <= len(paths[-1].parents) else None
+                neighbour = _parse_neighbour(source or "", base or paths[0].parent)
+                theirs: Functions = _FROM_LIBRARIES
                 if neighbour:
-                    theirs = _functions(neighbour, directory, (*importers, source))
+                    path, parsed = neighbour
+                    theirs = {} if path in paths else _functions(parsed, (*paths, path))
                 for alias in aliases:
                     if alias.name == "*" and neighbour:
                         found |= theirs
-                    elif alias.name in theirs or alias.asname in ("write", "read"):
+                    elif alias.name in theirs or alias.asname in _FROM_LIBRARIES:
                         found[alias.asname or alias.name] = theirs.get(alias.name, ())
     return found
 
@@ -104,11 +108,11 @@ def _names(parameters: ast.arguments) -> tuple[str, ...]:
     return tuple(each.arg for each in (*parameters.posonlyargs, *parameters.args))
 
 
-def _parse_neighbour(name: str, directory: Path) -> ast.Module | None:
+def _parse_neighbour(name: str, directory: Path) -> tuple[Path, ast.Module] | None:
     base = directory.joinpath(*name.split("."))
-    for path in (base.with_suffix(".py"), base / "__init__.py"):
+    for path in (base / "__init__.py", Path(f"{base}.py")):
         with suppress(OSError, SyntaxError, ValueError):
-            return ast.parse(path.read_bytes())
+            return path, ast.parse(path.read_bytes())
     return None
 
 

@@ -46,7 +46,7 @@ class OperationHistory:
         subject: The Service or workload that got the operations.
         functions: The kinds of operation of which some must succeed.
         earlier: The operations of earlier runs on the same application that still matter.
-        final_reads: How many different final reads must succeed.
+        final_reads: How many final reads must succeed that differ in their request or member.
     """
 
     model: str

@@ -76,7 +76,7 @@ from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 from kube_actors.serialization import printable
 
-_UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed"
+_UNDECIDED: Final = "a history was not judged: it is too hard, or nothing completed, or no read did"
 _LESS_BUSY: Final = "run it on a machine that is less busy"
 _HOOK_LINES: Final = 10
 _REAL_VOLUMES: Final = {

@@ -47,6 +47,29 @@ def test_the_workload(source, model, workload, choose):
 
 
 @pytest.mark.parametrize(
+    "source",
+    [
+        "from store import *",
+        "from store import cas, connect",
+        "from store import connect\ncas: object = print",
+        "from store import connect\nfrom library import cas",
+    ],
+)
+def test_optional_functions_are_found_behind_packages_and_assignments(source, tmp_path):
+    (tmp_path / "store").mkdir()
+    files = {
+        "client.py": source,
+        "store/__init__.py": "from .atomic import cas, connect",
+        "store/atomic.py": "from . import *\ndef cas(k, old, new): pass\ndef connect(ip): pass",
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    client = chaos.read_client(tmp_path / "client.py")
+    assert "cas" in client.functions
+    assert client.takes_address
+
+
+@pytest.mark.parametrize(
     ("source", "model", "message"),
     [
         ("def get(key): pass", "", r"client.py: it defines get\(key\), so it must define put\("),

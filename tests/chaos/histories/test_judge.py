@@ -28,6 +28,12 @@ def test_enough_overlapping_operations_pass_and_are_named_as_checked():
 
 WRITES = [("write", n, None) for n in range(30)]
 
+POISONED = [
+    *(("enqueue", n, None) for n in range(15)),
+    *[("dequeue", None)] * 3,
+    *(("dequeue", None, n) for n in (*range(3, 15), None)),
+]
+
 
 @pytest.mark.parametrize(
     ("history", "reason"),
@@ -38,6 +44,7 @@ WRITES = [("write", n, None) for n in range(30)]
         (evolve(operations("register", WRITES), functions=("read",)), "no read succeeded"),
         (operations("list-append", [("txn", [["r", 1, None]], [["r", 1, []]])] * 30), "no trans"),
         (operations("queue", [("enqueue", n, None) for n in range(30)]), "never found the queue"),
+        (operations("queue", POISONED), "3 of the acknowledged elements never came out"),
     ],
 )
 def test_a_history_that_proves_nothing_fails(history, reason):
@@ -82,3 +89,22 @@ def test_the_pods_history_can_have_transactions():
     history = "\n".join(map(json.dumps, events))
     result = conclude(evolve(PLAN, model="list-append"), record(history=history))
     assert result.violation.invariant == "consistency"
+
+
+def pods_history(*calls):
+    events = (
+        {"process": number, "type": kind, "f": function, "value": value}
+        for number, (function, argument, outcome, result) in enumerate(calls)
+        for kind, value in (("invoke", argument), (outcome, result))
+    )
+    return record(history="\n".join(map(json.dumps, events)))
+
+
+def test_a_pods_history_without_a_successful_read_is_not_judged():
+    blind = pods_history(("write", 1, "ok", 1), ("read", None, "info", None))
+    assert "was not judged" in conclude(evolve(PLAN, model="register"), blind).violation.text
+
+
+def test_the_pods_identifiers_need_no_model():
+    twice = pods_history(*[("generate", None, "ok", 1)] * 2)
+    assert conclude(PLAN, twice).violation.text.startswith("uniqueness")

@@ -1,7 +1,7 @@
 """A workload's clients find the bug of a store in memory, and accuse no correct store."""
 
 import json
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from copy import deepcopy
 from pathlib import Path
 from random import Random
@@ -332,6 +332,19 @@ async def test_bound_clients_reach_every_member_and_standbys_may_swap_roles(mode
     assert len({each.member for each in clients.history(0).operations}) == 3
     clients.carry_over()
     assert [await clients.write() for _ in range(12)] == [""] * 12
+
+
+async def test_a_standby_gets_the_final_reads_but_few_of_the_updates_that_rank_the_members():
+    clients = clients_of(store := WithStandbys(), "register", connect=("address",))
+    await clients.begin(60)
+    before = len(clients.history(0).operations)
+    await clients.burst()
+    updates = [each for each in clients.history(0).operations[before:] if each.function != "read"]
+    assert sum(each.member != "pod/default/store-0" for each in updates) == 2
+    await run(clients, store)
+    final = Counter(each.member for each in clients.history(0).operations if each.final)
+    assert len(final) == 3
+    assert len(set(final.values())) == 1
 
 
 async def test_a_member_that_no_longer_answers_has_not_recovered():

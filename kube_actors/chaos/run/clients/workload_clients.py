@@ -75,6 +75,7 @@ class WorkloadClients:
         """Set, and replaced, whenever an update is answered."""
         self._key_to_keep: int | None = None
         self._is_finishing = False
+        self._recovered: set[str] = set()
         self._rejections: dict[str, Rejection] = {}
         """Why the last operation of each kind did not succeed."""
 
@@ -167,6 +168,10 @@ class WorkloadClients:
         After a quick failure at one member, it tries the others, as a client with a list of
         servers does. While the regular clients hang in a burst, further clients take over.
         """
+        return await self._update(set())
+
+    async def _update(self, refusing: set[str]) -> str:
+        """Make the update at a member that is not ``refusing``, and add those that refuse it."""
         if self._bursts:
             # The clients of a burst may wait for each other's locks, which is no outage.
             with anyio.move_on_after(_DEADLOCK_S):
@@ -176,16 +181,16 @@ class WorkloadClients:
             return TIMED_OUT
         self._steps += 1
         try:
-            tried: set[str] = set()
-            client: _Client | None = self._free_client(tried) or self._add_client()
+            client: _Client | None = self._free_client(refusing) or self._free_client(set())
+            client = client or self._add_client()
             while client:
                 async with self._using(client):
                     await self._take_turn(client, until_update=True)
                 rejection = client.rejection
                 if not rejection or rejection.reason == TIMED_OUT:
                     break
-                tried.add(client.member)
-                client = self._free_client(tried)
+                refusing.add(client.member)
+                client = self._free_client(refusing)
             return rejection.reason if rejection else ""
         finally:
             self._steps -= 1
@@ -199,10 +204,16 @@ class WorkloadClients:
         return next((each for each in free if self._member_of(each).pod not in tried), None)
 
     async def burst(self) -> None:
-        """Make updates one after the other, so that their packets stand out from all others."""
+        """Make updates one after the other, so that their packets stand out from all others.
+
+        A standby gets only one, or its refusals would make it the busiest member.
+        """
+        refusing: set[str] = set()
         for _ in range(2 * _BURST_TURNS):
-            if self._is_finishing or await self.write():
+            if self._is_finishing or await self._update(refusing) == TIMED_OUT:
                 return
+            if refusing >= self._members_in_use():
+                refusing.clear()
 
     async def overlap(self, *, keeps_lock: bool = False) -> None:
         """Let every idle client make operations without a pause.
@@ -345,6 +356,7 @@ class WorkloadClients:
             elif answered and self._keepers:
                 self._keepers.clear()
             elif len(answering & self._members_in_use()) >= self._members_before:
+                self._recovered = answering
                 return None
             elif anyio.current_time() < deadline_s:
                 await anyio.sleep(POLL_S)
@@ -357,11 +369,9 @@ class WorkloadClients:
         """Make the workload's final reads in rounds, until ``reads_left_s`` or the time is up."""
         deadline_s = anyio.current_time() + timeout_s
         while requests := self._log.final_reads():
-            self._log.begin_final_round(len(requests))
-            # A dequeue that fails excuses a loss, so only clients that have just worked may try.
-            readers = [client for client in self._regulars if not client.rejection]
-            if not self._log.drains:  # Each client of a queue may have fetched elements ahead.
-                readers = list({client.member: client for client in readers}.values())
+            readers = self._final_readers()
+            members = 1 if self._log.drains else max(len(readers), 1)
+            self._log.begin_final_round(len(requests) * members)
             for client in readers:
                 for request in requests:
                     await self._read_finally(client, request)
@@ -372,6 +382,13 @@ class WorkloadClients:
             await anyio.sleep(POLL_S)
             if any(client.rejection for client in readers) or not readers:
                 await self._answering_members()
+
+    def _final_readers(self) -> list[_Client]:
+        """Return a client of each member that has answered since the recovery, standbys too."""
+        if self._log.drains:
+            # Each client may have fetched elements ahead, and a dequeue that fails excuses a loss.
+            return [client for client in self._regulars if not client.rejection]
+        return list({c.member: c for c in self._regulars if c.member in self._recovered}.values())
 
     async def _read_finally(self, client: _Client, request: Request) -> None:
         # A dequeue that removes nothing would never end.
