@@ -14,7 +14,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from attrs import Factory, define
+from attrs import Factory, define, field
 
 from kube_actors.node.confinement import read_some
 
@@ -39,7 +39,7 @@ class _File:
     folder: Path
     absent_in: int
     size: int = 0
-    unfinished: bytes = b""
+    unfinished: bytes = field(default=b"", repr=False)
     batches: list[tuple[int, list[_Event]]] = Factory(list)
     flushes: bool = False
 
