@@ -87,7 +87,8 @@ def _start_engine(stack: ExitStack) -> Engine | None:
         assert os.environ.get("CI") != "true", reason
         print(reason)
         return None
-    engine = stack.enter_context(docker_engine("containerd", has_registry=True))
+    # With the containerd store, a rebuild fails now and then: "parent snapshot does not exist".
+    engine = stack.enter_context(docker_engine("overlay2", has_registry=True))
     publish_python(engine, ROOT / "examples/orders/requirements.txt")
     import_databases(engine)
     return engine
