@@ -52,7 +52,7 @@ class _File:
         return range(found_in - 1 if self.flushes else self.absent_in, found_in + 1)
 
     def read(self, this_pass: int) -> bool:
-        """Read what was appended; return whether there was any. Raises OSError, ValueError."""
+        """Read new events; return True if the history file grew. Raises OSError, ValueError."""
         size = os.lstat(f"{self.folder}/{HISTORY_FILE}").st_size
         if size == self.size:
             return False

@@ -148,7 +148,7 @@ async def open_copies(
     logs: Logs,
     task_status: TaskStatus[MakeCopy],
 ) -> None:
-    """Offer copies that have the cluster's DNS and Services, and keep them until cancelled.
+    """Provide a factory of client processes on the cluster's network, until cancelled.
 
     Raises:
         ValueError: The cluster's network cannot have such a client.

@@ -72,7 +72,7 @@ class WorkloadClients:
         """The clients that keep a lock through the faults. One key is always left to the others."""
         self._members_before = self._turn = self._steps = self._bursts = 0
         self._updated = anyio.Event()
-        """Set, and replaced, whenever an update is answered."""
+        """Wakes the load's requests when the system answers an update of any client."""
         self._key_to_keep: int | None = None
         self._is_finishing = False
         self._recovered: set[str] = set()
