@@ -30,6 +30,7 @@ from kube_actors.faults.application import (
     BUILTIN_FAULTS,
     IO_METHODS,
     WORKLOAD_KINDS,
+    DiskCorrupt,
     DnsError,
     DnsFault,
     DnsRandom,
@@ -99,6 +100,7 @@ from kube_actors.faults.catalogue import (
 )
 from kube_actors.faults.effect import Effect
 from kube_actors.faults.evidence import Evidence
+from kube_actors.faults.file_losses import FileLoss, LossKind
 from kube_actors.faults.generator import Topology, generate, generated_faults
 from kube_actors.faults.links import LinkEnd, covers, link_between
 from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, KillOperator, TimeTravel
@@ -183,7 +185,10 @@ __all__ = [
     "DemoteMember",
     "Destroy",
     "Direction",
+    "DiskCorrupt",
     "DiskFailure",
+    "FileLoss",
+    "LossKind",
     "DiskFull",
     "DiskLoss",
     "DiskReadOnly",

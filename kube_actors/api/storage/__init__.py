@@ -16,8 +16,11 @@ from kube_actors.api.storage.claims import (
 )
 from kube_actors.api.storage.classes import (
     DISK_PROVISIONER,
+    DISK_PROVISIONERS,
+    FUSE_PROVISIONER,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
+    NODE_PROVISIONERS,
     PROVISIONED_BY,
     SIMULATED_PROVISIONER,
     SIMULATED_VOLUMES,
@@ -30,6 +33,9 @@ from kube_actors.api.storage.volumes import Volume, project_volume, smallest
 __all__ = [
     "Claim",
     "DISK_PROVISIONER",
+    "DISK_PROVISIONERS",
+    "FUSE_PROVISIONER",
+    "NODE_PROVISIONERS",
     "LOCAL_PROVISIONER",
     "NO_PROVISIONER",
     "NetworkDisk",

@@ -10,6 +10,11 @@ LOCAL_PROVISIONER = "kube-actors.io/local"
 """The built-in provisioner: a directory on the first consumer's node."""
 DISK_PROVISIONER = "kube-actors.io/disk"
 """Like the local provisioner, but each volume is a file system that can fill up and lose power."""
+FUSE_PROVISIONER = "kube-actors.io/fuse"
+"""Like the disk provisioner, but root too gets FUSE instead of ext4, and so all disk faults."""
+DISK_PROVISIONERS = (DISK_PROVISIONER, FUSE_PROVISIONER)
+NODE_PROVISIONERS = (LOCAL_PROVISIONER, *DISK_PROVISIONERS)
+"""The built-in provisioners, whose volumes are on one node."""
 SIMULATED_VOLUMES = f"{SIMULATE_PREFIX}volumes"
 """The annotation of a StorageClass whose provisioner is simulated: one of ``VOLUME_KINDS``."""
 SIMULATED_PROVISIONER = "kube-actors.io/simulated"

@@ -7,8 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import SIMULATE_PREFIX, Object, containers_of
 from kube_actors.api.storage import (
-    DISK_PROVISIONER,
-    LOCAL_PROVISIONER,
+    NODE_PROVISIONERS,
     PROVISIONED_BY,
     network_disk,
 )
@@ -132,7 +131,7 @@ def _attachment(claim: str, namespace: str, objects: Objects) -> str:
             if (disk := network_disk(spec)) and disk.driver not in unattached:
                 return "attaches"
             provisioner = volume["metadata"].get("annotations", {}).get(PROVISIONED_BY)
-            is_ours = provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER)
+            is_ours = provisioner in NODE_PROVISIONERS
             if is_ours and spec.get("storageClassName") == "standard":
                 return "would, on a network disk, attach"
     return ""

@@ -71,6 +71,7 @@ class DerivedMethods(Generic[H_co]):
     disk_full = _Method(kinds.DiskFull)
     disk_failure = _Method(kinds.DiskFailure)
     disk_read_only = _Method(kinds.DiskReadOnly)
+    disk_corrupt = _Method(kinds.DiskCorrupt)
     torn_write = _Method(kinds.TornWrite)
     bit_rot = _Method(kinds.BitRot)
     disk_loss = _Method(kinds.DiskLoss)

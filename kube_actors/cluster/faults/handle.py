@@ -7,7 +7,7 @@ from typing import Any, Final, Self
 import anyio
 
 from kube_actors.apiserver.faults import FaultRuleSet
-from kube_actors.faults import Fault, FaultHit
+from kube_actors.faults import Fault, FaultHit, FileLoss
 from kube_actors.serialization import checked, warn_ignored
 
 _OUTSIDE_MASTERS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
@@ -20,6 +20,7 @@ _UNITS: Final = {
     "api": "requests",
     "http": "requests",
     "dns": "lookups",
+    "disk-corrupt": "pods",
     "bit-rot": "disks",
     "disk-loss": "disks",
     "container-exit": "containers",
@@ -70,6 +71,7 @@ class FaultHandle(_HealedOnExit):
         affected: How many ``unit`` it has affected so far.
         is_counted: False if ``affected`` misses effects, such as those in other processes.
         warnings: What it cannot reach, and at its end whether it affected nothing.
+        losses: What a power cut or ``disk-corrupt`` took away from the files of real pods.
         pending: The pods that a drain still waits for, each with the API's last refusal to evict
             it, or "" if there is none.
     """
@@ -97,6 +99,7 @@ class FaultHandle(_HealedOnExit):
         self.affected = 0
         self.is_counted = True
         self.warnings: list[str] = []
+        self.losses: list[FileLoss] = []
         self.pending: dict[str, str] = {}
         self.on_warning: Callable[[FaultHandle, str], None] = lambda handle, text: None
         self._heal = heal

@@ -12,9 +12,9 @@ from typing import Any
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import (
-    DISK_PROVISIONER,
-    LOCAL_PROVISIONER,
+    DISK_PROVISIONERS,
     NO_PROVISIONER,
+    NODE_PROVISIONERS,
     PROVISIONED_BY,
     SIMULATED_PROVISIONER,
     capacity_of,
@@ -181,7 +181,7 @@ def _kept_bound(
 
 def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
     provisioner = found.storage_class.provisioner
-    if provisioner not in (LOCAL_PROVISIONER, DISK_PROVISIONER):
+    if provisioner not in NODE_PROVISIONERS:
         if record.provisioner != provisioner:
             body = {"metadata": {"annotations": dict.fromkeys(PROVISIONER_ASKED, provisioner)}}
             return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
@@ -226,8 +226,8 @@ def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
     if not volume.made_here:
         text = "waiting for an external controller to expand this PVC"
         return (Emit(_reference(record), "ExternalExpanding", text),)
-    if volume.provisioner == DISK_PROVISIONER:
-        text = f"{DISK_PROVISIONER} cannot expand a volume; create a larger claim"
+    if volume.provisioner in DISK_PROVISIONERS:
+        text = f"{volume.provisioner} cannot expand a volume; create a larger claim"
         return (Emit(_reference(record), "VolumeResizeFailed", text, "Warning"),)
     if volume.volume.size < size:
         return (

@@ -3,8 +3,7 @@
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import (
-    DISK_PROVISIONER,
-    LOCAL_PROVISIONER,
+    NODE_PROVISIONERS,
     PROVISIONED_BY,
     SIMULATED_PROVISIONER,
     SIMULATED_VOLUMES,
@@ -67,7 +66,7 @@ class VolumeRecord(Record):
     @property
     def made_here(self) -> bool:
         """Check whether a built-in provisioner created the volume."""
-        return self.provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER, SIMULATED_PROVISIONER)
+        return self.provisioner in (*NODE_PROVISIONERS, SIMULATED_PROVISIONER)
 
 
 @frozen

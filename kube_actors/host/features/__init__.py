@@ -12,6 +12,7 @@ from kube_actors.host.features.cgroups import (
 )
 from kube_actors.host.features.feature import Feature, Lack, find_program
 from kube_actors.host.features.namespaces import (
+    FUSE,
     NAMESPACES,
     NETWORK_NAMESPACES,
     NETWORK_TOOLS,
@@ -32,6 +33,7 @@ __all__ = [
     "CGROUP_ROOT",
     "CONTROLLERS",
     "FEATURES",
+    "FUSE",
     "LOOP_DEVICES",
     "NAMESPACES",
     "NETWORK_NAMESPACES",

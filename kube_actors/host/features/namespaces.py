@@ -1,4 +1,4 @@
-"""The features that pods are made of: namespaces, a network, and several users."""
+"""The features that pods are made of: namespaces, a network, several users, and volumes."""
 
 import os
 import subprocess
@@ -40,6 +40,7 @@ _SWITCHES: Final = (
     ("user.max_user_namespaces", "0", "10000"),
 )
 """The settings that forbid user namespaces, each with the value that does and one that does not."""
+_FUSE_DEVICE: Final = "/dev/fuse"
 _FIRST_ID, _IDS = 100_000, 65_536
 
 
@@ -85,6 +86,17 @@ def _nftables() -> Lack | None:
         modules = "sudo modprobe -a veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct nft_numgen"
         return NETWORK_NAMESPACES.lack() or Lack(problem, f"{modules} nft_reject_inet")
     return None
+
+
+def _fuse() -> Lack | None:
+    if not os.access(_FUSE_DEVICE, os.R_OK | os.W_OK):
+        exists = os.path.exists(_FUSE_DEVICE)
+        if exists:
+            return Lack(f"you may not open {_FUSE_DEVICE}", f"sudo chmod 666 {_FUSE_DEVICE}")
+        in_a_container = f"start the container with --device {_FUSE_DEVICE}"
+        remedy = in_a_container if in_container() else "sudo modprobe fuse"
+        return Lack(f"there is no {_FUSE_DEVICE}", remedy)
+    return _denied(_try("fuse"))
 
 
 def _subordinate_ids() -> Lack | None:
@@ -134,6 +146,11 @@ NFTABLES: Final = Feature(
     "nftables",
     "pods share this machine's ports, and network faults and policies do not reach their traffic",
     _nftables,
+)
+FUSE: Final = Feature(
+    "FUSE",
+    "disk faults do not reach real pods, and without root a power cut keeps their unsynced writes",
+    _fuse,
 )
 SUBORDINATE_IDS: Final = Feature(
     "subordinate IDs",

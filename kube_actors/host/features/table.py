@@ -14,6 +14,7 @@ from kube_actors.host.features.feature import (
     sysctl,
 )
 from kube_actors.host.features.namespaces import (
+    FUSE,
     NAMESPACES,
     NETWORK_NAMESPACES,
     NFTABLES,
@@ -82,7 +83,7 @@ PTRACE: Final = Feature(
     "ptrace", "idle time is not skipped, so real pods and operators run in real time", _ptrace
 )
 LOOP_DEVICES: Final = Feature(
-    "loop devices", "a power cut keeps the writes that real pods have not synced", _loop_devices
+    "loop devices", "disk volumes use FUSE, and stored ext4 volumes do not open", _loop_devices
 )
 OCI_RUNTIME: Final = Feature("runc or crun", "no image runs", _oci_runtime)
 FEATURES: Final = (
@@ -91,6 +92,7 @@ FEATURES: Final = (
     SUBORDINATE_IDS,
     PTRACE,
     NFTABLES,
+    FUSE,
     LOOP_DEVICES,
     CGROUPS,
     OCI_RUNTIME,

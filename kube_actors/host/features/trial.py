@@ -51,6 +51,14 @@ def _mounts() -> None:
         raise OSError("the kernel allows no PID namespace with its own /proc")
 
 
+def _fuse() -> None:
+    _enter(_MOUNT)
+    _call("mount", b"none", b"/", None, ctypes.c_ulong(_MS_SLAVE_RECURSIVELY), None)
+    device = os.open("/dev/fuse", os.O_RDWR)
+    options = f"fd={device},rootmode=40000,user_id={os.geteuid()},group_id={os.getegid()}"
+    _call("mount", b"trial", b"/proc", b"fuse", ctypes.c_ulong(0), options.encode())
+
+
 def _network() -> None:
     import fcntl
 
@@ -81,6 +89,7 @@ def _other_ids() -> None:
 
 if __name__ == "__main__":
     trials = {"mounts": _mounts, "network": _network, "nftables": _nftables, "ids": _other_ids}
+    trials["fuse"] = _fuse
     try:
         trials[sys.argv[1]](*sys.argv[2:])  # type: ignore[operator]
     except OSError as error:
