@@ -21,7 +21,7 @@ from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.images import Image, ImagePolicy
-from kube_actors.node.runtimes import ContainerRuntime, SimulatedRuntime
+from kube_actors.node.runtimes import ContainerRuntime, ProvidesDisks, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
 
 if TYPE_CHECKING:
@@ -117,6 +117,8 @@ async def run_node(
             system, name=plan.name, intensity=20, window_s=30.0, within=actor
         ) as supervisor:
             machine.supervisor, machine.runtime = supervisor, runtime
+            if machine.volume_faults and isinstance(runtime, ProvidesDisks):
+                runtime.follow_volume_faults(machine.volume_faults)
             machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
                 name = plan.spec.name

@@ -16,7 +16,7 @@ class FileLoss:
         path: The file's path in the pod's container.
         kind: A power cut undoes a "write", "truncation", "creation", "removal" or "rename".
             ``disk-corrupt`` leaves a "flipped bit", or cuts off a file's "tail".
-        offset: The first byte that is affected; 0 for a creation, a removal and a rename.
+        offset: The first byte that is affected; 0 for a removal and a rename.
         length: The number of bytes from ``offset`` to the last byte that is affected.
     """
 

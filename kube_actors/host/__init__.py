@@ -57,6 +57,7 @@ if TYPE_CHECKING:
         adjust_clock,
         can_shift_now,
         coarse_jumps,
+        delayed_by_fault,
         is_skipping,
         links_changed,
         real_time_only,
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
         skipped_time,
         skipping_obstacle,
         skipping_status,
+        start_file_server,
     )
     from kube_actors.host.user_ids import (
         has_other_ids,
@@ -96,6 +98,7 @@ else:
                 "adjust_clock",
                 "can_shift_now",
                 "coarse_jumps",
+                "delayed_by_fault",
                 "is_skipping",
                 "links_changed",
                 "real_time_only",
@@ -103,6 +106,7 @@ else:
                 "skipped_time",
                 "skipping_obstacle",
                 "skipping_status",
+                "start_file_server",
             ],
             "kube_actors.host.user_ids": [
                 "has_other_ids",
@@ -129,6 +133,7 @@ __all__ = [
     "close_descriptor",
     "close_on_fork",
     "coarse_jumps",
+    "delayed_by_fault",
     "descriptors_max",
     "exit_child",
     "exit_code",
@@ -162,6 +167,7 @@ __all__ = [
     "skipped_time",
     "skipping_obstacle",
     "skipping_status",
+    "start_file_server",
     "ShiftedClocks",
     "can_shift_now",
     "shifting_obstacle",

@@ -12,22 +12,27 @@ from kube_actors.cluster.faults.derived import DerivedMethods
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.links import link_end, link_state
-from kube_actors.cluster.faults.machines import Machine, machine_of, most_stores_failed
+from kube_actors.cluster.faults.machines import Machine, cached, machine_of, most_stores_failed
 from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
-from kube_actors.cluster.faults.pods import cached
 from kube_actors.cluster.faults.requests import change_faults, run_verb
 from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, SharedFaults
 from kube_actors.faults import UnknownTarget
 
 if TYPE_CHECKING:
+    from kube_actors.cluster.faults.files import PodFileFaults
     from kube_actors.cluster.faults.namespace_network import RealNetworkFaults
 else:
     __getattr__, __dir__ = lazy_exports(
-        __name__, {"kube_actors.cluster.faults.namespace_network": ["RealNetworkFaults"]}
+        __name__,
+        {
+            "kube_actors.cluster.faults.files": ["PodFileFaults"],
+            "kube_actors.cluster.faults.namespace_network": ["RealNetworkFaults"],
+        },
     )
 
 __all__ = [
     "most_stores_failed",
+    "PodFileFaults",
     "RealNetworkFaults",
     "RULE_IDS",
     "FaultSet",

@@ -21,13 +21,14 @@ from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.disks import ERASING, Disks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.links import Links
-from kube_actors.cluster.faults.machines import Machine, machine_of
+from kube_actors.cluster.faults.machines import Machine, cached, machine_of
 from kube_actors.cluster.faults.operations import OPERATIONS, Operations
-from kube_actors.cluster.faults.pods import Pods, cached, counts_pods, extend_to
+from kube_actors.cluster.faults.pods import Pods, counts_pods, extend_to
 from kube_actors.cluster.faults.probes import ScriptedProbes
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
 from kube_actors.cluster.faults.real_pods import skew_real_pods, warn_of_unreached_pods
+from kube_actors.cluster.faults.real_volumes import RealVolumes
 from kube_actors.cluster.host_loop import NotRunning
 from kube_actors.faults import (
     BUILTIN_FAULTS,
@@ -35,6 +36,7 @@ from kube_actors.faults import (
     ApiRule,
     ContainerExit,
     Crash,
+    DiskCorrupt,
     Fault,
     FaultRule,
     IoFault,
@@ -107,6 +109,7 @@ class Injector:
         self._links = Links(network, system.timers)
         self._probes = ScriptedProbes(network, self.pod_started)
         self._pods = Pods(self.machines)
+        self._volumes = RealVolumes(system.seed, self.machines, self._active.values)
         self.disks = Disks(system.seed, self._processes.restart)
         self.clocks = Clocks(system.clock, self._clock_stepped)
         system.clock_at = self.clocks.at
@@ -120,7 +123,7 @@ class Injector:
         They are not constructor arguments because they exist only once the masters are running.
         """
         self._operations = Operations(tasks, client, self.machines, self._system.clock)
-        self.leader = leader
+        self._volumes.tasks, self.leader = tasks, leader
 
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
         """Say which pods run code on the simulated machine. The cluster calls this."""
@@ -255,7 +258,7 @@ class Injector:
         names = [name for group in groups for name in group]
         if isinstance(fault, IoFault):
             pods = {name: self._pods.known[name] for name in names}
-            has_files = any(map(self._pods.runs_program, pods.values()))
+            has_files = any(self._pods.runs_code(pod) for pod in pods.values())
             if has_files and (problem := volume_problem(fault, pods)):
                 raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
         if isinstance(fault, ERASING) and not self.quorum.is_majority:
@@ -423,7 +426,7 @@ class Injector:
         scripted = [
             name
             for name in (handle.targets if needs_program(fault) else ())
-            if (pod := pods.known.get(name)) and not (pods.runs_program(pod) or pods.is_real(pod))
+            if (pod := pods.known.get(name)) and not pods.runs_code(pod)
         ]
         if scripted:
             handle.warn(
@@ -464,8 +467,13 @@ class Injector:
                 node = self._pods.known[name]["spec"]["nodeName"]
                 clock = self.clocks.at(f"node/{node}")
                 handle.affected += self._pods.end_containers(fault, name, clock)
+            elif isinstance(fault, DiskCorrupt):
+                pod = self._pods.known[name]
+                self._volumes.corrupt(handle, pod)
+                clock = self.clocks.at(f"node/{pod['spec']['nodeName']}")
+                self._pods.end_containers(ContainerExit(name), name, clock)
             else:
-                self._processes.crash(name)
+                self._processes.crash(name, handle)
         handle.heal()
 
     def _of_group(self, group: str) -> list[FaultHandle]:
@@ -480,6 +488,9 @@ class Injector:
             self._processes.apply(active)
         elif group == "disk":
             self.disks.apply(active)
+            self._volumes.apply()
+        elif group == "io":
+            self._volumes.apply()
         elif group == "clock":
             self.clocks.apply(active)
             skew_real_pods(self.machines.values(), self.clocks, active)

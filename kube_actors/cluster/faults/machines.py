@@ -1,14 +1,15 @@
 """The machines of a cluster, and which machine each actor runs on."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
 
 import attrs
 
 from kube_actors._base.frozen import define
 from kube_actors.actor import State, Supervisor, covering
-from kube_actors.apiserver.cache import WatchCache
+from kube_actors.apiserver.cache import Entry, WatchCache
 from kube_actors.node import ContainerRuntime, PodFaults
+from kube_actors.node.runtimes import VolumeFaults
 
 MASTER_PARTS: Final = ("store", "apiserver", "controllers", "scheduler")
 NODE_PARTS: Final = ("kubelet", "proxy")
@@ -25,6 +26,7 @@ class Machine:
         labels: A node's configured labels.
         uses_cri: Whether it is a node whose pods run in a CRI engine.
         runtime: A node's container runtime while it is up.
+        volume_faults: The disk faults of a node's real pods, which outlast its restarts.
         cache: The watch cache of a master's latest API server.
         kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
         was_shut_down: Whether it is a node whose previous run ended in good order.
@@ -40,6 +42,7 @@ class Machine:
     uses_cri: bool = False
     runtime: ContainerRuntime | None = None
     pods: PodFaults = attrs.field(factory=PodFaults)
+    volume_faults: VolumeFaults | None = None
     cache: WatchCache | None = None
     kubelet_started: bool = False
     is_simulated: bool = False
@@ -69,6 +72,13 @@ class Machine:
         """
         kind, _, name = self.name.partition("/")
         return tuple(f"{part}/{name}" for part in (NODE_PARTS if kind == "node" else MASTER_PARTS))
+
+
+def cached(machines: Mapping[str, Machine], plural: str, group: str = "") -> Iterator[Entry]:
+    """Yield the objects of a resource from the most current watch cache, without waiting."""
+    caches = [machine.cache for machine in machines.values() if machine.cache is not None]
+    if caches:
+        yield from max(caches, key=lambda cache: cache.revision).resource(group, plural).entries()
 
 
 def most_stores_failed(masters: Iterable[Machine]) -> bool:

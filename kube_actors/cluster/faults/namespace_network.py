@@ -9,9 +9,8 @@ from anyio.abc import TaskGroup, TaskStatus
 from kube_actors.actor import Actor
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.injector import Injector
-from kube_actors.cluster.faults.machines import owners
+from kube_actors.cluster.faults.machines import cached, owners
 from kube_actors.cluster.faults.packets import CLIENT, Endpoint, RealLinks
-from kube_actors.cluster.faults.pods import cached
 from kube_actors.faults import Delay, Partition
 from kube_actors.host import links_changed, real_time_only
 from kube_actors.network import (

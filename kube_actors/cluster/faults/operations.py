@@ -13,8 +13,7 @@ from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.cluster.faults.machines import Machine
-from kube_actors.cluster.faults.pods import cached
+from kube_actors.cluster.faults.machines import Machine, cached
 from kube_actors.faults import Drain, PodKill, RolloutRestart, ScaleDown
 
 OPERATIONS: Final = (PodKill, Drain, RolloutRestart, ScaleDown)

@@ -1,17 +1,18 @@
 """Pod faults: finds pods in the API servers' caches and injects through the nodes that run them."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
 from kube_actors.actor import Clock
 from kube_actors.api import Object, containers_of
-from kube_actors.apiserver.cache import Entry
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.cluster.faults.machines import Machine
+from kube_actors.cluster.faults.machines import Machine, cached
 from kube_actors.cluster.faults.real_pods import real_pod_obstacle
+from kube_actors.cluster.faults.real_volumes import volume_obstacle
 from kube_actors.faults import (
     ContainerExit,
     ContainerFault,
+    DiskCorrupt,
     Effect,
     Fault,
     IoFault,
@@ -27,13 +28,6 @@ from kube_actors.node import PodCondition
 from kube_actors.node.runtimes import ContainerState
 
 _KILLED = 137
-
-
-def cached(machines: Mapping[str, Machine], plural: str, group: str = "") -> Iterator[Entry]:
-    """Yield the objects of a resource from the most current watch cache, without waiting."""
-    caches = [machine.cache for machine in machines.values() if machine.cache is not None]
-    if caches:
-        yield from max(caches, key=lambda cache: cache.revision).resource(group, plural).entries()
 
 
 class Pods:
@@ -70,18 +64,24 @@ class Pods:
             return ""
         if node and f"node/{node}" not in self._machines:
             return f"its node {node} has no kubelet in this cluster"
-        if self.is_real(pod) and (
-            problem := real_pod_obstacle(fault, pod, self._machines[f"node/{node}"])
-        ):
-            return problem
+        if self.is_real(pod):
+            if fault.spec.group in ("disk", "io"):
+                problem = volume_obstacle(fault, pod, self._machines)
+            else:
+                problem = real_pod_obstacle(fault, pod, self._machines[f"node/{node}"])
+            if problem:
+                return problem
+        elif isinstance(fault, DiskCorrupt):
+            return "this fault reaches only real pods; io-mistake damages the data of a Python pod"
         names = [container["name"] for container in containers_of(pod["spec"])]
         if isinstance(fault, ContainerFault | IoFault) and fault.container not in ("", *names):
             return f"it has no container {fault.container!r}, only {', '.join(names)}"
-        if isinstance(fault, ContainerExit | OomKill):
+        if isinstance(fault, ContainerExit | OomKill | DiskCorrupt):
             machine = self._machines.get(f"node/{node}")
             uid = pod["metadata"]["uid"]
             running = [*self.running(machine, uid), *self.elsewhere.get(uid, ())]
-            if not any(fault.container in ("", each) for each in running):
+            wanted = fault.container if isinstance(fault, ContainerFault) else ""
+            if not any(wanted in ("", each) for each in running):
                 return "no such container is running"
         return ""
 
@@ -89,6 +89,10 @@ class Pods:
         """Test whether a pod's node runs processes or containers, or is in another process."""
         machine = self._machines.get(f"node/{pod['spec'].get('nodeName')}")
         return machine is not None and not machine.is_simulated
+
+    def runs_code(self, pod: Object) -> bool:
+        """Test whether a pod is real or runs a Python program, instead of following a script."""
+        return self.runs_program(pod) or self.is_real(pod)
 
     def running(self, machine: Machine | None, uid: str) -> dict[str, str]:
         """Map the names of a pod's running containers to their IDs.

@@ -22,7 +22,7 @@ class Processes:
         self._root = root
         self._machines = machines
         # Dicts are ordered sets here: the order of kills and restarts must repeat with the seed.
-        self._killed: dict[str, None] = {}
+        self._killed: dict[str, FaultHandle] = {}
         self._paused: dict[str, None] = {}
         self._shut_down: dict[str, None] = {}
         self._draining: dict[str, None] = {}
@@ -57,13 +57,20 @@ class Processes:
             supervisor.kill(address)
             supervisor.revive(address)
 
-    def crash(self, address: str) -> None:
+    def crash(self, address: str, handle: FaultHandle) -> None:
         """Crash the actor or machine at ``address``; its supervisor restarts it."""
         if supervisor := self.supervisor_of(address):
-            cut_power(self._machines.get(address))
+            self._cut_power(address, handle)
             supervisor.crash(address)
             if address not in self._system.ports:
                 self._halt_parts(address)
+
+    def _cut_power(self, name: str, cause: FaultHandle | None) -> None:
+        """Halt a node's real pods. Without a fault as its ``cause``, the stop is orderly."""
+        seed = f"{self._system.seed}/power/{name}/{cause.id if cause else 0}"
+        losses = cut_power(self._machines.get(name), seed, is_orderly=cause is None)
+        if cause:
+            cause.losses += losses
 
     def _halt_parts(self, name: str) -> None:
         """Disconnect a dying master's actors now, which otherwise end a few steps after it.
@@ -79,7 +86,7 @@ class Processes:
         """Kill, pause, shut down or restart actors and machines to reflect the active faults."""
         handles = list(active)
         paused_before, shut_before = self._paused, self._shut_down
-        self._killed = _targets(handle for handle in handles if handle.effect.down)
+        self._killed = {name: h for h in handles if h.effect.down for name in h.remaining}
         self._paused = _targets(handle for handle in handles if handle.effect.paused)
         self._shut_down = _targets(h for h in handles if isinstance(h.fault, Shutdown))
         for name in self._shut_down:
@@ -94,7 +101,8 @@ class Processes:
 
     def _apply_down(self) -> None:
         before = self._down
-        self._down = self._killed | {n: None for n in self._shut_down if n not in self._draining}
+        drained = (name for name in self._shut_down if name not in self._draining)
+        self._down = dict.fromkeys((*self._killed, *drained))
         # The links go first, so that nothing that the dying actors say leaves their machine.
         powered_off = frozenset(name for name in self._down if machine_of(name) == name)
         if powered_off != self.powered_off:
@@ -102,7 +110,7 @@ class Processes:
             self.power_changed()
         for name in self._down:
             if name not in before and (supervisor := self.supervisor_of(name)):
-                cut_power(self._machines.get(name), is_orderly=name not in self._killed)
+                self._cut_power(name, self._killed.get(name))
                 self._halt_parts(name)
                 supervisor.kill(name)
         for name in before:

@@ -6,11 +6,10 @@ from functools import partial
 from typing import Final
 
 from kube_actors.api import Object
-from kube_actors.api.storage import DISK_PROVISIONER
 from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
-from kube_actors.faults import Effect, Fault
+from kube_actors.faults import Effect, Fault, FileLoss
 from kube_actors.host import is_skipping, shifting_obstacle
 from kube_actors.node.runtimes import HaltsProcesses
 
@@ -34,10 +33,7 @@ def real_pod_obstacle(fault: Fault, pod: Object, machine: Machine) -> str:
         if not machine.has_own_network:
             return f"it is a real pod, whose traffic has faults only in {_NEEDS_NAMESPACES}"
         return f"it uses hostNetwork; {instead}" if pod["spec"].get("hostNetwork") else ""
-    problem = "it is a real pod, and this fault reaches only pods on simulated nodes"
-    if group in ("disk", "io"):
-        return f"{problem}; a volume of {DISK_PROVISIONER} can fill up and lose unsynced writes"
-    return problem
+    return "it is a real pod, and this fault reaches only pods on simulated nodes"
 
 
 def warn_of_unreached_pods(handle: FaultHandle, machines: Mapping[str, Machine]) -> None:
@@ -97,10 +93,11 @@ def _clock_obstacle(fault: Fault, machine: Machine) -> str:
     return "it is a real pod, whose clock drifts only on skipped time"
 
 
-def cut_power(machine: Machine | None, *, is_orderly: bool = False) -> None:
-    """Halt the real pods of a node that is about to stop, so that they say nothing more."""
+def cut_power(machine: Machine | None, seed: str, *, is_orderly: bool = False) -> list[FileLoss]:
+    """Halt the real pods of a node that is about to stop, and return what their files lose."""
     if machine and (runtime := _processes(machine)):
-        runtime.cut_power(is_orderly=is_orderly)
+        return runtime.cut_power(is_orderly=is_orderly, seed=seed)
+    return []
 
 
 def _processes(machine: Machine) -> HaltsProcesses | None:

@@ -17,10 +17,9 @@ from attrs import evolve, field
 from kube_actors.actor import MemoryNetwork, Supervisor, message
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.cluster.faults.machines import Machine, machine_of
+from kube_actors.cluster.faults.machines import Machine, cached, machine_of
 from kube_actors.cluster.faults.methods import Faults
 from kube_actors.cluster.faults.operations import OPERATIONS
-from kube_actors.cluster.faults.pods import cached
 from kube_actors.faults import ApiRule, ContainerFault, Fault, TornWrite, fault_from_data
 
 RULE_IDS: Final = 1_000_001

@@ -17,10 +17,10 @@ from kube_actors.api import Object, containers_of, ipv6_counterpart
 from kube_actors.apiserver import http
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.config import ClusterConfig, NodeSpec
-from kube_actors.cluster.faults import Faults
+from kube_actors.cluster.faults import Faults, PodFileFaults
 from kube_actors.cluster.load_balancer import PINNED_MASTER, ApiLoadBalancer
 from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
-from kube_actors.cluster.programs.faults import DnsFaults, PodFileFaults, TrafficFaults
+from kube_actors.cluster.programs.faults import DnsFaults, TrafficFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.names import search_path
 from kube_actors.cluster.programs.objects import NetworkObjects
@@ -116,7 +116,7 @@ class ProgramWiring:
             tuple(self._masters),
             Storage(directory),
             properties,
-            file_faults=partial(PodFileFaults, faults, chance),
+            file_faults=partial(PodFileFaults, lambda: faults.active, chance),
             clock_offset_s=faults.clocks.offset_s,
         )
         real = {spec.name for spec in config.nodes if spec.runtime != "simulated"}

@@ -10,12 +10,14 @@ from kube_actors.host.time_skipping.session import (
     Status,
     adjust_clock,
     coarse_jumps,
+    delayed_by_fault,
     is_skipping,
     links_changed,
     real_time_only,
     skipped_time,
     skipping_obstacle,
     skipping_status,
+    start_file_server,
 )
 from kube_actors.host.time_skipping.vdso import ShiftedClocks, can_shift_now, shifting_obstacle
 
@@ -25,6 +27,7 @@ __all__ = [
     "adjust_clock",
     "can_shift_now",
     "coarse_jumps",
+    "delayed_by_fault",
     "is_skipping",
     "links_changed",
     "real_time_only",
@@ -32,4 +35,5 @@ __all__ = [
     "skipped_time",
     "skipping_obstacle",
     "skipping_status",
+    "start_file_server",
 ]

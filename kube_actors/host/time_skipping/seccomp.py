@@ -22,11 +22,13 @@ RECEIVES: Final = (Syscall.RECVMSG, Syscall.RECVMMSG)
 _CLOCK_REPORTS: Final = (Syscall.TIMES, Syscall.SYSINFO, Syscall.ADJTIMEX, Syscall.CLOCK_ADJTIME)
 REPORTS: Final = frozenset((*_CLOCK_REPORTS, *IPC_STATS, Syscall.IOCTL))
 """The calls that do not wait, and whose results ``kernel_times`` corrects."""
+SYNCS: Final = (Syscall.SYNC, Syscall.SYNCFS)
+"""The calls of which the kernel does not tell the server of a FUSE file system."""
 CLONE_UNTRACED: Final = 0x800000
 _ALWAYS: Final = (
     *(*RECEIVES, *_CLOCK_REPORTS, Syscall.RT_SIGTIMEDWAIT, Syscall.PTRACE),
     *(Syscall.GETITIMER, Syscall.ALARM, Syscall.SETITIMER, Syscall.GETTIMEOFDAY, Syscall.TIME),
-    *(Syscall.CONNECT, Syscall.UTIMENSAT, *STATS),
+    *(Syscall.CONNECT, Syscall.UTIMENSAT, *STATS, *SYNCS),
     *(Syscall.TIMER_SETTIME, Syscall.TIMER_GETTIME, Syscall.TIMER_DELETE, Syscall.TIMER_GETOVERRUN),
     *(Syscall.TIMERFD_SETTIME, Syscall.TIMERFD_GETTIME),
 )

@@ -8,7 +8,8 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from array import array
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import cache
 from pathlib import Path
@@ -90,10 +91,12 @@ class Session:
         """True if the session is open and belongs to this process, not to its parent."""
         return self._pid == os.getpid() and self._channel.fileno() >= 0
 
-    def tell(self, *request: object) -> None:
+    def tell(self, *request: object, descriptors: Sequence[int] = ()) -> None:
         """Send a request that has no answer."""
         with suppress(OSError):
-            self._channel.send(json.dumps(request).encode(), socket.MSG_NOSIGNAL)
+            rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array("i", descriptors))]
+            message = json.dumps(request).encode()
+            self._channel.sendmsg([message], rights if descriptors else [], socket.MSG_NOSIGNAL)
 
     def _ask(self, request: str) -> Any:
         with self._asking, suppress(OSError):
@@ -215,6 +218,32 @@ def coarse_jumps(stride_s: float) -> Iterator[None]:
 def links_changed(*, is_cut: bool | None = None) -> None:
     """Say that packets have another fate from now and, if known, whether a link drops them all."""
     _tell("links", is_cut)
+
+
+def start_file_server(argv: Sequence[str], stdin: int) -> "subprocess.Popen[bytes] | None":
+    """Start the server of a FUSE file system. Returns it, unless the tracer is its parent.
+
+    The server is not traced: the tracer may wait for the file system, and would deadlock with a
+    server that has stopped for the tracer. It gets SIGURG when a traced program has called ``sync``
+    or ``syncfs``. Raises OSError.
+    """
+    if session := _current():
+        session.tell("serve files", list(argv), descriptors=[stdin])
+        return None
+    if _is_traced():
+        raise OSError("FUSE needs a cluster that is not started by another process on skipped time")
+    output = subprocess.DEVNULL
+    return subprocess.Popen(argv, stdin=stdin, stdout=output, env={}, start_new_session=True)
+
+
+@contextmanager
+def delayed_by_fault(thread: int) -> Iterator[None]:
+    """Let time be skipped inside the block, although this thread waits for a FUSE file system."""
+    _tell("delay", thread, True)
+    try:
+        yield
+    finally:
+        _tell("delay", thread, False)
 
 
 def adjust_clock(pid: int, offset_s: float, rate: float) -> None:

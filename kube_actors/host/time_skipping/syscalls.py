@@ -50,6 +50,7 @@ class Syscall(IntEnum):
     RT_SIGSUSPEND = 130
     PRCTL = 157
     ADJTIMEX = 159
+    SYNC = 162
     TIME = 201
     FUTEX = 202
     IO_GETEVENTS = 208
@@ -80,6 +81,7 @@ class Syscall(IntEnum):
     RT_TGSIGQUEUEINFO = 297
     RECVMMSG = 299
     CLOCK_ADJTIME = 305
+    SYNCFS = 306
     SENDMMSG = 307
     KCMP = 312
     SECCOMP = 317

@@ -25,6 +25,7 @@ from kube_actors.host.time_skipping.waits import (
     Arguments,
     Wait,
     decode,
+    has_timeout_argument,
     not_understood,
     restarted_call,
     survives_interruption,
@@ -85,11 +86,12 @@ class Thread:
     Attributes:
         wait: What it did when it was last read.
         recency: A number that is higher for a thread of its process that has run more recently.
+        is_delayed: Whether it waits for a file operation that a fault delays on the shared clock.
     """
 
     def __init__(self, process: Process, number: int, foreign: Collection[str]) -> None:
         self.process, self.number, self._foreign = process, number, foreign
-        self.wait = WORKING
+        self.wait, self.is_delayed = WORKING, False
         self._state, self._job_control = _State.UNKNOWN, _JobControl.NONE
         self._directory = f"/proc/{process.pid}/task/{number}"
         self._files: list[int] = []
@@ -128,7 +130,8 @@ class Thread:
         """Check that nothing has woken it since it was read, even if it has not run yet."""
         line = os.pread(self._files[0], 256, 0)
         is_same = self._state is _State.ASLEEP and line == self._line
-        if is_same or (self.is_paused and not line.startswith(b"running")):
+        is_stopped = self.is_paused or self.is_delayed
+        if is_same or (is_stopped and not line.startswith(b"running")):
             return True
         self.wait, self.process.cpu_ns = WORKING, -1
         return False
@@ -147,7 +150,7 @@ class Thread:
 
     def read(self) -> Wait:
         """Find out what it does, if it has run since it was last read."""
-        if self.is_paused:
+        if self.is_paused or self.is_delayed:
             self.wait = ENDLESS
             return ENDLESS
         try:
@@ -206,9 +209,15 @@ class Thread:
         elif arguments != self._last.arguments or self._call == Syscall.RESTART_SYSCALL:
             self._call = restarted_call(read_file(f"{self._directory}/wchan"), arguments)
         self._last = _NO_WAIT
-        wait = decode(self.process, self._call, arguments, self._foreign)
-        if self._call in OPENS and b"break_lease" in read_file(f"{self._directory}/wchan"):
+        sleeps_in = (
+            b"" if has_timeout_argument(self._call) else read_file(f"{self._directory}/wchan")
+        )
+        if b"request_wait_answer" in sleeps_in or b"fuse_" in sleeps_in:
+            wait = WORKING  # The server of a FUSE file system works for it.
+        elif self._call in OPENS and b"break_lease" in sleeps_in:
             wait = not_understood(self.process, self._call, " for a lease")
+        else:
+            wait = decode(self.process, self._call, arguments, self._foreign)
         self._last, self._skipped_ns = _Entered(arguments, wait), self.process.shared.skipped_ns
         self._sleeps = int(field(status, _SLEEPS))
 

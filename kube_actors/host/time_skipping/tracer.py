@@ -40,6 +40,7 @@ _ORPHANS_NS: Final = 3 * SECOND
 """The time in which helpers may clean up after the root has been killed."""
 _WAKERS: Final = (signal.SIGCHLD, signal.SIGIO)
 _SET_TIMER_SLACK: Final = 29
+_RECEIVE_FLAGS: Final = socket.MSG_DONTWAIT | socket.MSG_CMSG_CLOEXEC
 _DUE: Final = attrgetter("due_ns")
 _ASKED: Final = "asked"
 
@@ -216,13 +217,14 @@ class Tracer:
         had_any = False
         while not self._is_over:
             try:
-                message = self._channel.recv(4096, socket.MSG_DONTWAIT)
+                message, ancillary, _, _ = self._channel.recvmsg(1 << 16, 64, _RECEIVE_FLAGS)
             except BlockingIOError:
                 return had_any
             except OSError:
-                message = b""
+                message, ancillary = b"", []
             had_any = True
-            self._carry_out(*json.loads(message or b'["gone"]'))
+            descriptors = [fd for _, _, data in ancillary for fd in memoryview(data).cast("i")]
+            self._carry_out(*json.loads(message or b'["gone"]'), *descriptors)
         return True
 
     def _carry_out(self, request: str, *arguments: Any) -> None:
@@ -239,6 +241,10 @@ class Tracer:
         elif request == "adjust":
             with suppress(OSError):
                 self._adjust(*arguments)
+        elif request == "delay":
+            tree.set_delayed(arguments[0], is_delayed=arguments[1])
+        elif request == "serve files":
+            self._start_file_server(*arguments)
         elif request == "status":
             held = {
                 reason: held_ns / SECOND
@@ -249,6 +255,12 @@ class Tracer:
             self._channel.send(json.dumps(status).encode())
         else:
             self._is_over, self._is_root_waiting = True, request == "stop"
+
+    def _start_file_server(self, argv: list[str], stdin: int) -> None:
+        with suppress(OSError):
+            actions = [(os.POSIX_SPAWN_DUP2, stdin, 0)]
+            self._tree.file_servers.add(os.posix_spawn(argv[0], argv, {}, file_actions=actions))
+        os.close(stdin)
 
     def _adjust(self, pid: int, offset_s: float, rate: float) -> None:
         process = self._tree.processes.get(pid)
@@ -262,6 +274,7 @@ class Tracer:
 def main(descriptor: int) -> None:
     """Trace the parent, once it says so on the socket ``descriptor``. A failure is sent back."""
     channel = socket.socket(fileno=descriptor)
+    channel.set_inheritable(False)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # If it were ignored, no stop would be signalled.
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
     if not channel.recv(16):

@@ -26,12 +26,14 @@ class Tree:
         processes: By their IDs. The root leaves it when it ends.
         threads: The threads of each process, by their IDs.
         all_threads: A view of the threads of all processes.
+        file_servers: The IDs of the tracer's own children, which serve FUSE file systems.
     """
 
     def __init__(self, root: int, clock: SharedClock) -> None:
         self.root, self._clock = Process(root, clock), clock
         self.processes = {root: self.root}
         self.threads: dict[int, dict[int, Thread]] = {root: {}}
+        self.file_servers: set[int] = set()
         self._by_number: dict[int, Thread] = {}
         self.all_threads, self._traced = self._by_number.values(), {root}
         self._foreign = frozenset(self.root.descriptors().values())
@@ -66,6 +68,11 @@ class Tree:
         except ChildProcessError:
             pass
         return had_any
+
+    def set_delayed(self, number: int, *, is_delayed: bool) -> None:
+        """Note whether a fault delays the file operation of a thread, if that is traced."""
+        if thread := self._by_number.get(number):
+            thread.is_delayed, thread.process.cpu_ns = is_delayed, -1
 
     def prepare_counters(self) -> str:
         """Prepare the cycle counters for a jump, and return what holds the clock, or ""."""
@@ -174,7 +181,10 @@ class Tree:
             thread.stopped(signal.SIGTRAP, is_delivery=False)
             return
         thread.woke()
-        if call in STATS:
+        if call in seccomp.SYNCS:
+            for pid in self.file_servers:
+                os.kill(pid, signal.SIGURG)
+        elif call in STATS:
             self.file_times.correct(process, registers)
             self._start_times.correct(process, thread.number, registers)
         elif call != Syscall.RT_SIGTIMEDWAIT:
@@ -202,7 +212,7 @@ class Tree:
             return ptrace.CONT
         if call in STATS:
             return ptrace.SYSCALL if self._clock.skipped_ns else ptrace.CONT
-        if call in seccomp.REPORTS:
+        if call in seccomp.REPORTS or call in seccomp.SYNCS:
             return ptrace.SYSCALL
         if call == Syscall.CONNECT:
             process.has_connected = True
@@ -252,6 +262,7 @@ class Tree:
 
     def _remove(self, number: int) -> None:
         self._leak_checks.forget(number)
+        self.file_servers.discard(number)
         if process := self.processes.pop(number, None):
             self._drop_threads(process)
             del self.threads[number]

@@ -150,6 +150,11 @@ _TIMED: Final[dict[int, Callable[[Process, Arguments], Wait]]] = {
 }
 
 
+def has_timeout_argument(call: int) -> bool:
+    """Check for a sleep, a poll or the like, which never waits for a file system."""
+    return call in _TIMED
+
+
 def _socket_timeout(process: Process, call: int, descriptor: int) -> Wait:
     option = socket.SO_RCVTIMEO if call in _READS else socket.SO_SNDTIMEO
     with socket.socket(fileno=process.borrow(descriptor)) as borrowed:

@@ -8,7 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from kube_actors.api import Object, parse_quantity
-from kube_actors.api.storage import DISK_PROVISIONER, LOCAL_PROVISIONER, PROVISIONED_BY
+from kube_actors.api.storage import (
+    DISK_PROVISIONERS,
+    FUSE_PROVISIONER,
+    NODE_PROVISIONERS,
+    PROVISIONED_BY,
+)
 from kube_actors.node.confinement import segment
 from kube_actors.node.env import Reference
 from kube_actors.node.pods.entry import PodEntry
@@ -48,11 +53,11 @@ async def claim_directory(
     if volume is None:
         raise Unclaimed(f'persistentvolumeclaim "{claim}" is not bound to a volume')
     annotations = volume["metadata"].get("annotations") or {}
-    if annotations.get(PROVISIONED_BY) in (LOCAL_PROVISIONER, DISK_PROVISIONER):
+    if (provisioner := annotations.get(PROVISIONED_BY, "")) in NODE_PROVISIONERS:
         place = root / "claims" / segment(name)
         make_volume(place)
-        if annotations[PROVISIONED_BY] == DISK_PROVISIONER:
-            await _provide_disk(runtime, place, volume)
+        if provisioner in DISK_PROVISIONERS:
+            await _provide_disk(runtime, place, volume, provisioner)
         return place
     source = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
@@ -60,14 +65,14 @@ async def claim_directory(
     return locate_host_path(root, source["path"], source.get("type") or "")
 
 
-async def _provide_disk(runtime: object, place: Path, volume: Object) -> None:
+async def _provide_disk(runtime: object, place: Path, volume: Object, provisioner: str) -> None:
     size_bytes = parse_quantity(volume["spec"]["capacity"]["storage"]).value()
     try:
         if not isinstance(runtime, ProvidesDisks):
             raise OSError("it needs the runtime process or oci")
-        await runtime.provide_disk(place, size_bytes)
+        await runtime.provide_disk(place, size_bytes, wants_fuse=provisioner == FUSE_PROVISIONER)
     except OSError as error:
         raise Unclaimed(
-            f"this node cannot provide a volume of {DISK_PROVISIONER}: {error}; "
+            f"this node cannot provide a volume of {provisioner}: {error}; "
             'the StorageClass "standard" works everywhere'
         ) from error

@@ -14,6 +14,7 @@ from kube_actors.node.runtimes.capabilities import (
     Limiting,
     ProvidesDisks,
     RunsPrograms,
+    VolumeFaults,
 )
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -96,6 +97,7 @@ __all__ = [
     "Property",
     "PropertyViolation",
     "ProvidesDisks",
+    "VolumeFaults",
     "RunsPrograms",
     "RuntimeRefused",
     "SandboxConfig",

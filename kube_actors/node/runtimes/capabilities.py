@@ -1,8 +1,9 @@
 """Optional container runtime interfaces beyond ``ContainerRuntime``."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from random import Random
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from anyio.abc import ByteStream
 
@@ -10,7 +11,9 @@ from kube_actors.api import Object
 from kube_actors.node.runtimes.security import Limits
 
 if TYPE_CHECKING:
+    from kube_actors.faults import DiskCorrupt, FileLoss
     from kube_actors.node.images import HeldImage
+    from kube_actors.simulation.files import FileFaults
 
 PodClock = Callable[[str], tuple[float, float]]
 """Returns the present offset in seconds and the rate of a pod's clock, given NAMESPACE/NAME."""
@@ -58,19 +61,46 @@ class HaltsProcesses(Protocol):
     def skew_pods(self, clock_of: PodClock | None, warn: Callable[[str], None]) -> None:
         """Give each pod's processes its clock; None ends all skew and drift."""
 
-    def cut_power(self, *, is_orderly: bool) -> None:
-        """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost."""
+    def cut_power(self, *, is_orderly: bool, seed: str = "") -> "list[FileLoss]":
+        """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost.
+
+        ``seed`` decides what FUSE volumes lose, which is returned.
+        """
+
+
+class VolumeFaults(NamedTuple):
+    """The disk and I/O faults of real pods.
+
+    Attributes:
+        of: Returns the faults of a container, given its pod's target name and its own name.
+        start_soon: Starts a task that no fault of the node stops.
+    """
+
+    of: "Callable[[str, str], FileFaults]"
+    start_soon: Callable[[Callable[[], Coroutine[Any, Any, None]]], object]
 
 
 @runtime_checkable
 class ProvidesDisks(Protocol):
     """A runtime that can give a volume a file system of its own."""
 
-    async def provide_disk(self, place: Path, size_bytes: int) -> None:
+    async def provide_disk(self, place: Path, size_bytes: int, *, wants_fuse: bool = False) -> None:
         """Show that file system to containers that mount ``place``. Raises OSError."""
 
     async def write_back_disks(self) -> None:
         """Make what has been written to those file systems durable."""
+
+    def follow_volume_faults(self, faults: VolumeFaults | None) -> None:
+        """Subject the file systems that use FUSE to these faults, which have just changed."""
+
+    def corrupt_file(
+        self,
+        pod_uid: str,
+        fault: "DiskCorrupt",
+        random: Random,
+        report: "Callable[[FileLoss | None], None]",
+    ) -> None:
+        """Damage a file of a pod's claims before its next container starts, and report it."""
 
 
 @runtime_checkable

@@ -2,11 +2,14 @@
 
 A volume is a real directory, so the kernel decides how file functions behave. Its journal can undo
 what a guest's Python code has not synced. Whatever else writes to it is durable at once.
+``fuse`` serves a directory with the same journal to real programs.
 """
 
+from kube_actors.simulation.files.damage import damage_file
 from kube_actors.simulation.files.faults import FileEffect, FileFaults, Operation
 from kube_actors.simulation.files.file_system import FileSystem, Mount
 from kube_actors.simulation.files.host_view import PLACEHOLDER, HostView
+from kube_actors.simulation.files.journal import Undone
 from kube_actors.simulation.files.mapping import Files
 from kube_actors.simulation.files.sources import copy_sources
 from kube_actors.simulation.files.volume import Volume, set_mtime
@@ -20,7 +23,9 @@ __all__ = [
     "Mount",
     "Operation",
     "PLACEHOLDER",
+    "Undone",
     "Volume",
     "copy_sources",
+    "damage_file",
     "set_mtime",
 ]

@@ -3,17 +3,18 @@
 The model is a journaling file system with delayed allocation. Changes of names reach the disk in
 order, and so do the writes to one file, but neither waits for the other. Syncing a file commits its
 data and its name; syncing a directory commits the names in it.
+
+The FUSE server imports this module, and has only the standard library.
 """
 
 import os
 import stat
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from random import Random
-from typing import Final
-
-from attrs import Factory, define
+from typing import Final, NamedTuple
 
 SECTOR_BYTES: Final = 512
 DIRTY_BYTES_MAX: Final = 64 << 20
@@ -23,10 +24,22 @@ DIRTY_PATHS_MAX: Final = 1024
 
 Backup = tuple[int, int, bytes | None]
 """A removed file's mode, mtime in nanoseconds, and content (None if it was not kept)."""
+Owner = tuple[int, int]
+"""A user and a group."""
+Survivors = Callable[[int, Random], int]
+"""Chooses how many of a number of changes, oldest first, have reached the disk."""
 
 
-@define
-class _Write:
+class Undone(NamedTuple):
+    """What a file has lost; the fields are those of ``faults.FileLoss``."""
+
+    path: str
+    kind: str
+    offset: int = 0
+    length: int = 0
+
+
+class _Write(NamedTuple):
     """``length`` bytes replaced ``old`` in a file of ``size`` bytes; a truncation has length 0."""
 
     offset: int
@@ -39,15 +52,15 @@ class _Write:
         return SECTOR_BYTES + len(self.old)
 
 
-@define
-class _NameChange:
+class _NameChange(NamedTuple):
     """``path`` was created, removed or renamed from ``source``; ``old`` is what it was before."""
 
     path: str
-    source: str = ""
-    old: Backup | None = None
-    old_writes: list[_Write] = Factory(list)
-    twin: str = ""
+    source: str
+    old: Backup | None
+    old_writes: list[_Write]
+    old_owner: Owner | None
+    twin: str
     """Another name of the ``old`` file."""
 
     @property
@@ -88,16 +101,18 @@ class Journal:
         self.create(path)
         self._add_name(path, source)
 
-    def remove(self, path: str, old: Backup) -> None:
+    def remove(self, path: str, old: Backup, owner: Owner | None = None) -> None:
         """Record the removal of a file, directory or link."""
-        self.rename(path, "", old)
+        self.rename(path, "", old, owner)
 
-    def rename(self, path: str, source: str, old: Backup | None) -> None:
-        """Record that ``source`` became ``path``, in place of ``old``."""
+    def rename(
+        self, path: str, source: str, old: Backup | None, owner: Owner | None = None
+    ) -> None:
+        """Record that ``source`` became ``path``, in place of ``old`` of ``owner``."""
         if source in self._links.get(path, ()):  # rename(2) does nothing then.
             return
         twin = self._drop_name(path)
-        change = _NameChange(path, source, old, self._writes.pop(path, []), twin)
+        change = _NameChange(path, source, old, self._writes.pop(path, []), owner, twin)
         self._names.append(change)
         if source:
             self._move(source, path)
@@ -113,6 +128,10 @@ class Journal:
             if _is_below(path, change.path) or path == change.source != "" or path in parents:
                 self._commit(len(self._names) - later)
                 break
+
+    def sync_names(self) -> None:
+        """Make all changes of names durable, but no writes."""
+        self._commit(len(self._names))
 
     def sync_all(self, path: str = "") -> None:
         """Make everything durable."""
@@ -138,19 +157,24 @@ class Journal:
                     record = self.foreign_write if stat.S_ISREG(status.st_mode) else self.sync
                     record(path.removeprefix(top))
         if has_changes:
-            self._lose_changes(top, random)
+            self.lose_changes(root, random, _survivors)
         return sorted(path[1:] for path in self._foreign)
 
-    def _lose_changes(self, top: str, random: Random) -> None:
-        self._commit(_survivors(len(self._names), random))
+    def lose_changes(self, root: Path, random: Random, survivors: Survivors) -> list[Undone]:
+        """Undo the unsynced changes to the directory ``root`` that do not survive; return them."""
+        top, undone = os.path.realpath(root), []
+        self._commit(survivors(len(self._names), random))
         # An undo fails if C code has built on the change, which makes the earlier ones durable too.
         with suppress(OSError):
             while self._names:
-                self._undo(top, self._names.pop())
+                undone.append(self._undo(top, self._names.pop()))
         for path, writes in self._writes.items():
             with suppress(OSError):
-                _lose_writes(_inside(top, path), writes, random)
+                lost = writes[survivors(len(writes), random) :]
+                if lost := _lose_writes(_inside(top, path), lost, random):
+                    undone.append(_summary(path, lost))
         self.sync_all()
+        return undone
 
     def _grow(self, cost: int) -> None:
         self._cost += cost
@@ -191,22 +215,27 @@ class Journal:
         for path in [path for path in self._writes if _is_below(path, source)]:
             self._writes[target + path.removeprefix(source)] = self._writes.pop(path)
 
-    def _undo(self, top: str, change: _NameChange) -> None:
-        path = _inside(top, change.path)
+    def _undo(self, top: str, change: _NameChange) -> Undone:
+        path, undone = _inside(top, change.path), Undone(change.path, "removal")
         if change.source:
             path.rename(_inside(top, change.source))
             self._move(change.path, change.source)
+            undone = Undone(change.path, "rename")
         elif change.old is None:
-            (os.rmdir if stat.S_ISDIR(path.lstat().st_mode) else os.unlink)(path)
+            status = path.lstat()
+            (os.rmdir if stat.S_ISDIR(status.st_mode) else os.unlink)(path)
+            size = status.st_size if stat.S_ISREG(status.st_mode) else 0
+            undone = Undone(change.path, "creation", 0, size)
             self._drop_name(change.path)
             self._writes.pop(change.path, None)
         if change.old and change.twin:
             os.link(_inside(top, change.twin), path, follow_symlinks=False)
             self._add_name(change.path, change.twin)
         elif change.old:
-            _restore(path, *change.old)
+            _restore(path, *change.old, change.old_owner)
             if change.old_writes:
                 self._writes[change.path] = change.old_writes
+        return undone
 
 
 def _is_below(path: str, directory: str) -> bool:
@@ -226,22 +255,35 @@ def _survivors(count: int, random: Random) -> int:
     return random.choice((0, some, some, count))
 
 
-def _restore(path: Path, mode: int, mtime_ns: int, content: bytes | None) -> None:
+def few_survivors(count: int, random: Random) -> int:
+    """Choose as ``Survivors`` for a real program, whose power cuts are too dear to lose nothing."""
+    return random.choice((0, random.randrange(count + 1)))
+
+
+def _restore(
+    path: Path, mode: int, mtime_ns: int, content: bytes | None, owner: Owner | None
+) -> None:
     if stat.S_ISLNK(mode):
         path.symlink_to(os.fsdecode(content or b""))
     elif stat.S_ISDIR(mode):
-        path.mkdir(stat.S_IMODE(mode))
+        path.mkdir()
+    elif stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode):
+        os.mknod(path, mode)
     else:
         with path.open("xb") as file:
             file.write(content or b"")
+    if owner:
+        os.lchown(path, *owner)
+    if not stat.S_ISLNK(mode):
         path.chmod(stat.S_IMODE(mode))
     os.utime(path, ns=(mtime_ns, mtime_ns), follow_symlinks=False)
 
 
-def _lose_writes(path: Path, writes: list[_Write], random: Random) -> None:
-    lost, status = writes[_survivors(len(writes), random) :], path.lstat()
+def _lose_writes(path: Path, lost: list[_Write], random: Random) -> list[_Write]:
+    """Undo a file's latest writes, of which the first may be torn. Return what was undone."""
+    status = path.lstat()
     if not lost or not stat.S_ISREG(status.st_mode):
-        return
+        return []
     if lost[0].length and random.random() < 0.5:
         lost[0] = _tear(lost[0], random.randrange(lost[0].length))
     with path.open("r+b") as file:
@@ -250,6 +292,14 @@ def _lose_writes(path: Path, writes: list[_Write], random: Random) -> None:
             file.write(write.old)
             file.truncate(write.size)
     os.utime(path, ns=(status.st_mtime_ns,) * 2)
+    return lost
+
+
+def _summary(path: str, lost: list[_Write]) -> Undone:
+    if not (written := [write for write in lost if write.length]):
+        return Undone(path, "truncation", lost[-1].offset, len(lost[-1].old))
+    start = min(write.offset for write in written)
+    return Undone(path, "write", start, max(w.offset + w.length for w in written) - start)
 
 
 def _tear(write: _Write, kept: int) -> _Write:

@@ -12,7 +12,8 @@ import pytest
 
 from kube_actors import Cluster, faults
 from kube_actors.host import skipping_obstacle
-from kube_actors.node.runtimes.process.disks import disks_unavailable
+from kube_actors.host.features import FUSE, Lack
+from kube_actors.node.runtimes.process.disks import disks_unavailable, ext4
 from kube_actors.outbound import connect_tcp
 from tests.node.real.site import SERVE, Site
 
@@ -187,10 +188,12 @@ def test_disk_volume_loses_unsynced_writes_at_a_power_cut_and_fills_up(site: Sit
 def test_disk_volume_says_what_the_machine_lacks(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kube_actors.node.runtimes.process.disks.disks_unavailable", lambda: "root")
+    monkeypatch.setattr(ext4, "disks_unavailable", lambda: "root")
+    monkeypatch.setattr(FUSE, "lack", lambda: Lack("there is no /dev/fuse", "sudo modprobe fuse"))
     claim_disk(site)
     site.pod("db", "true", MOUNT, VOLUME)
-    site.comes(lambda: "disk: it needs root" in " ".join(site.events("FailedMount")), True)
+    remedy = "disk: it needs FUSE: there is no /dev/fuse (to mend it: sudo modprobe fuse)"
+    site.comes(lambda: remedy in " ".join(site.events("FailedMount")), True)
 
 
 @pytest.mark.anyio

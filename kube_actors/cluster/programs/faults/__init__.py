@@ -1,11 +1,10 @@
-"""The effects of DNS, HTTP, bandwidth and file faults on the programs of the simulated machine.
+"""The effects of DNS, HTTP and bandwidth faults on the programs of the simulated machine.
 
 Each class follows the injector's active faults, and counts what they affect on their handles. While
 none of its faults is active, the machine does not consult it.
 """
 
 from kube_actors.cluster.programs.faults.dns import DnsFaults
-from kube_actors.cluster.programs.faults.files import PodFileFaults
 from kube_actors.cluster.programs.faults.traffic import TrafficFaults
 
-__all__ = ["DnsFaults", "PodFileFaults", "TrafficFaults"]
+__all__ = ["DnsFaults", "TrafficFaults"]

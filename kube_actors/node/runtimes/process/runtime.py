@@ -18,6 +18,7 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
+from kube_actors.faults import FileLoss
 from kube_actors.host.features import find_parents
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image, ImagePolicy
@@ -116,9 +117,11 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         self._closed = self._paused = self._lost_power = False
         self._paused_pods: frozenset[str] = frozenset()
         self._clocks = PodClocks(self._pods.values, self._is_paused)
-        self._disks = DiskVolumes(self._isolation)
+        self._disks = DiskVolumes(self._isolation, root_dir / "claims")
         self.provide_disk = self._disks.provide
         self.write_back_disks = self._disks.write_back
+        self.follow_volume_faults = self._disks.follow
+        self.corrupt_file = self._disks.corrupt
         self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)
 
@@ -292,7 +295,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             if earlier.config.name == container.config.name and earlier.status.finished_at:
                 await run_in_thread(earlier.place.remove)
         try:
-            await self._disks.mount(container.config.pod_uid, container.config.mounts)
+            await self._disks.mount(pod.config, container.config)
             # In a thread: on a busy machine, spawning would block the event loop too long.
             group = await run_in_thread(container.spawn)
         except (RuntimeRefused, OSError) as error:
@@ -403,12 +406,11 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
         """Fault injection: give each pod's processes its skewed or drifting clock."""
         self._clocks.skew(clock_of, warn)
 
-    def cut_power(self, *, is_orderly: bool) -> None:
+    def cut_power(self, *, is_orderly: bool, seed: str = "") -> list[FileLoss]:
         """Halt all pods before ``aclose``. Unless it is orderly, unsynced writes are lost."""
         self._lost_power = True
         self.pause(True)
-        if not is_orderly:
-            self._disks.cut_power()
+        return [] if is_orderly else self._disks.cut_power(seed)
 
     def _is_paused(self, pod: ProcessPod) -> bool:
         name = f"{pod.config.namespace}/{pod.config.name}"
@@ -436,6 +438,7 @@ class ProcessRuntime(BaseRuntime[ProcessPod]):
             return
         self._closed = True
         self._listener = None
+        self._disks.follow(None)  # A process cannot end while a fault holds its file operation.
         self._watch.kill_all()
         if self._containers:
             kill_marked(f"KUBE_ACTORS_NODE_DIR={self.root_dir}")

@@ -20,6 +20,7 @@ from kube_actors.node.runtimes.process.sandbox.isolation import (
     namespaces_unavailable,
     warn_once,
 )
+from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
@@ -35,6 +36,7 @@ __all__ = [
     "BundleSandbox",
     "ContainerSandbox",
     "Isolation",
+    "Launcher",
     "LinkedSandbox",
     "MountedSandbox",
     "PodNamespaces",

@@ -8,6 +8,11 @@ import signal
 from typing import Any, NoReturn
 
 from kube_actors.node.runtimes.process.sandbox.launcher.detached import run_detached
+from kube_actors.node.runtimes.process.sandbox.launcher.fuse import (
+    drop_cached_pages,
+    flush,
+    mount_fuse,
+)
 from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
     MS_NODEV,
     MS_NOSUID,
@@ -127,6 +132,14 @@ def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> 
         device, place, options = order["disk"]
         mount(device, place, "ext4", MS_NOSUID | MS_NODEV, options)
         return []
+    if "fuse" in order:
+        mount_fuse(order["fuse"], received[0])
+        return []
+    if "flush" in order:
+        flush(order["flush"])
+        return []
+    if "uncache" in order:
+        return [drop_cached_pages(order["uncache"])]
     if "forget" in order:
         unmount(order["forget"])
         return []

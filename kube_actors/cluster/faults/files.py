@@ -2,11 +2,12 @@
 
 import errno
 import posixpath
+from collections.abc import Callable, Iterable
 from fnmatch import fnmatchcase
 from random import Random
 from typing import Final
 
-from kube_actors.cluster.faults import FaultHandle, Faults
+from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.faults import (
     Fault,
     IoAttributes,
@@ -24,14 +25,17 @@ _READING: Final = ("open", "read", "getattr", "readdir")
 class PodFileFaults(FileFaults):
     """The ``FileFaults`` of one container of the pod with the target name ``pod``."""
 
-    def __init__(self, faults: Faults, random: Random, pod: str, container: str) -> None:
-        self._faults, self._random, self._pod, self._container = faults, random, pod, container
+    def __init__(
+        self, active: Callable[[], Iterable[FaultHandle]], random: Random, pod: str, container: str
+    ) -> None:
+        self._active, self._random, self._pod, self._container = active, random, pod, container
 
     def _handles(self) -> list[FaultHandle]:
         return [
             handle
-            for handle in self._faults.active
+            for handle in self._active()
             if self._pod in handle.remaining and handle.fault.spec.group in ("disk", "io")
+            if handle.fault.spec.lasting
         ]
 
     def active(self) -> list[int]:

@@ -1,0 +1,201 @@
+"""A volume whose directory a process of its own serves through FUSE, with a journal and faults."""
+
+import os
+import signal
+import socket
+from collections.abc import Callable, Collection
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from typing import Final
+
+import anyio
+
+from kube_actors.actor.loop import run_in_thread
+from kube_actors.host import (
+    blocking_socket_pair,
+    close_on_fork,
+    delayed_by_fault,
+    real_time_only,
+    start_file_server,
+)
+from kube_actors.node.runtimes.capabilities import VolumeFaults
+from kube_actors.node.runtimes.process.disks.users import VolumeUser, container_of
+from kube_actors.node.runtimes.process.sandbox import Launcher
+from kube_actors.simulation.files import FileEffect, FileFaults, Operation, Undone
+from kube_actors.simulation.files.fuse import Channel, server_command
+
+_KILL_POLL_S: Final = 1.0
+_THREADS_MAX: Final = 10_000
+
+
+class FuseVolume:
+    """The directory ``place``, with its server's view of it mounted over it. Raises OSError.
+
+    ``users`` is a live view of the containers that mount it.
+    """
+
+    def __init__(
+        self, place: Path, size_bytes: int, launcher: Launcher, users: Collection[VolumeUser]
+    ) -> None:
+        self._place, self._launcher, self._users = place, launcher, users
+        ours, theirs = blocking_socket_pair(socket.SOCK_STREAM)
+        self._channel = Channel(close_on_fork(ours))
+        try:
+            with theirs:
+                self._server = start_file_server(server_command(place, size_bytes), theirs.fileno())
+        except OSError:
+            ours.close()
+            raise
+        self._launcher_life = 0
+        self._faults: VolumeFaults | None = None
+        self._is_answering = False
+        self._answering, self._faults_changed = anyio.CancelScope(), anyio.Event()
+        self._containers: dict[int, tuple[str, str]] = {}
+
+    @property
+    def is_stale(self) -> bool:
+        """True if the mount has ended with its launcher, or the server has ended."""
+        return self._launcher_life != self._launcher.lives or self._channel.socket.fileno() < 0
+
+    def mount(self) -> None:
+        """Mount the volume, unless it is mounted. It blocks. Raises OSError."""
+        if not self._launcher_life:
+            self._launcher.ask({"fuse": str(self._place)}, [self._channel.socket.fileno()])
+            self._launcher_life = self._launcher.lives
+
+    def unmount(self) -> None:
+        """Remove the mount. It blocks."""
+        with suppress(OSError):
+            self._launcher.ask({"forget": str(self._place)})
+
+    def write_back(self) -> None:
+        """Make everything durable, unless the disk has a fault. It blocks."""
+        if self._faults is None:
+            with suppress(OSError):
+                self._launcher.ask({"flush": str(self._place)})
+
+    def written_back(self) -> None:
+        """Finish ``write_back`` in the event loop, which alone talks to the server."""
+        if self._faults is None:
+            self._channel.send("write back")
+
+    def stored_files(self) -> Path:
+        """Return the directory with the files, none of whose changes can be undone from now on."""
+        self._channel.send("write back")
+        return self._place
+
+    def files_changed(self) -> None:
+        """Have the kernel forget what it knows of the files in ``stored_files``."""
+        self._channel.send("intercept", self._faults is not None)
+
+    def cut_power(self, seed: str) -> list[Undone]:
+        """End the server, which first undoes a part of the unsynced changes. Returns that part."""
+        if self._launcher_life:
+            self._channel.send("cut power", seed)
+        return self._end_server()
+
+    def close(self) -> None:
+        """End the server, so that nothing is lost and each further access fails."""
+        self._end_server()
+
+    def _end_server(self) -> list[Undone]:
+        connection, lost = self._channel.socket, list[Undone]()
+        if connection.fileno() < 0:
+            return lost
+        self._answering.cancel()
+        if self._is_answering:
+            anyio.notify_closing(connection)
+        with connection, real_time_only():
+            connection.shutdown(socket.SHUT_WR)
+            while message := self._channel.receive():
+                if message[0] == "lost":
+                    lost.append(Undone(*message[1:]))
+            if self._server is not None:
+                self._server.wait()
+        return lost
+
+    # Faults
+
+    def follow(self, faults: VolumeFaults | None) -> None:
+        """Subject the operations to ``faults`` for as long as a user of the volume has one."""
+        if not self._launcher_life or self._channel.socket.fileno() < 0:
+            return
+        had_faults, users = self._faults is not None, self._users
+        is_hit = faults and any(faults.of(user.pod, user.container).active() for user in users)
+        self._faults = faults if is_hit else None
+        self._faults_changed.set()
+        self._faults_changed = anyio.Event()
+        if self._faults or had_faults:
+            self._channel.send("intercept", self._faults is not None)
+        if self._faults and not self._is_answering:
+            self._is_answering = True
+            self._faults.start_soon(self._answer_server)
+
+    async def _answer_server(self) -> None:
+        connection = self._channel.socket
+        with self._answering, suppress(anyio.ClosedResourceError):
+            async with anyio.create_task_group() as tasks:
+                while connection.fileno() >= 0:
+                    with suppress(anyio.ClosedResourceError):
+                        await anyio.wait_readable(connection)
+                    match self._channel.receive():
+                        case ("operation", *operation):
+                            tasks.start_soon(self._decide, *operation)
+                        case ("open files", paths):
+                            tasks.start_soon(self._drop_cached_pages, paths)
+                        case _:
+                            break
+
+    async def _drop_cached_pages(self, paths: list[str]) -> None:
+        def drop() -> None:
+            with suppress(OSError):
+                order = {"uncache": [f"{self._place}{path}" for path in paths]}
+                os.waitpid(self._launcher.ask(order)[0], 0)
+
+        if paths:
+            await run_in_thread(drop, abandon_on_cancel=True)
+
+    async def _decide(
+        self, number: int, thread: int, is_waiting: bool, method: str, path: str, size: int
+    ) -> None:
+        """Tell the server what the faults do to an operation, once its delays are over."""
+        effect = FileEffect([], [], {}, [])
+        if self._faults and (user := self._user(thread, path)):
+            faults = self._faults.of(user.pod, user.container)
+            seen = user.sees(path) or user.mount_path
+            effect = faults.effect(Operation(method, seen, size, user.mount_path, False))
+            for fault, delay_s in effect.delays_s:
+                with delayed_by_fault(thread) if is_waiting else nullcontext():
+                    await self._delay(delay_s, _is_over(faults, fault, thread))
+        self._channel.send("effect", number, effect.errors, effect.attributes, effect.damage)
+
+    async def _delay(self, delay_s: float, is_over: Callable[[], bool]) -> None:
+        with anyio.move_on_after(delay_s):
+            while not is_over():
+                with anyio.move_on_after(_KILL_POLL_S):
+                    await self._faults_changed.wait()
+
+    def _user(self, thread: int, path: str) -> VolumeUser | None:
+        """Return the mount through which a thread has reached a file."""
+        if len(self._containers) > _THREADS_MAX:
+            self._containers.clear()
+        if thread not in self._containers and (found := container_of(thread)):
+            self._containers[thread] = found
+        container = self._containers.get(thread)
+        own = [user for user in self._users if (user.pod_uid, user.container) == container]
+        # A file that has been removed has no path.
+        return next((user for user in own if user.sees(path) is not None), own[0] if own else None)
+
+
+def _is_over(faults: FileFaults, fault: int, thread: int) -> Callable[[], bool]:
+    """Return a test for the early end of a delay: its fault is healed, or its thread is killed."""
+    return lambda: fault not in faults.active() or _is_killed(thread)
+
+
+def _is_killed(thread: int) -> bool:
+    try:
+        status = Path(f"/proc/{thread}/status").read_bytes()
+    except OSError:
+        return True
+    masks = (line[7:] for line in status.splitlines() if line[:7] in (b"SigPnd:", b"ShdPnd:"))
+    return any(int(mask, 16) >> signal.SIGKILL - 1 & 1 for mask in masks)
