@@ -11,7 +11,7 @@ from urllib.error import HTTPError
 
 import anyio
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.kubeconfig import Credentials, load_config
@@ -19,6 +19,8 @@ from kube_actors.serialization import printable
 
 EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500
 TIMEOUT_S = 10
+REMOTE_LAG_S = 2
+"""How far the clock of a cluster in another process may lag behind the machine's clock."""
 
 
 class FailingContainer(NamedTuple):
@@ -102,7 +104,10 @@ def _time(event: Object) -> float:
 
 
 async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str:
-    """Return the section's text, or "" if nothing is wrong. A broken cluster is no error."""
+    """Return the section's text, or "" if nothing is wrong. A broken cluster is no error.
+
+    ``since_s`` is a Unix time by the cluster's clock, which dates the events.
+    """
     lines: list[str] = []
     try:
         with anyio.fail_after(TIMEOUT_S):
@@ -131,8 +136,16 @@ async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> lis
     return lines
 
 
-def describe_remote_failures(kubeconfig: str, since_s: float) -> str:
-    """Like ``describe_failures``, for the cluster of ``kube-actors run``."""
+async def describe_local_failures(client: Client, started_s: float) -> str:
+    """Like ``describe_failures``, for a test that began at ``started_s`` by the machine's clock."""
+    cluster_now_s = client.actor.clock.now()
+    elapsed_s = Clock.of_machine().now() - started_s
+    return await describe_failures(client, cluster_now_s - elapsed_s)
+
+
+def describe_remote_failures(kubeconfig: str, started_s: float) -> str:
+    """Like ``describe_local_failures``, for the cluster of ``kube-actors run``."""
+    since_s = started_s - REMOTE_LAG_S
     # In another thread, because a new event loop would replace the suite's current one.
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(anyio.run, describe_failures, _Remote(kubeconfig), since_s).result()

@@ -117,8 +117,11 @@ class PluginState:
         kubeconfig = self._environment.get("KUBE_ACTORS_KUBECONFIG", "")
         if cluster is None and not kubeconfig:
             return ""
-        from kube_actors.testing.failure_report import describe_failures, describe_remote_failures
+        from kube_actors.testing.failure_report import (
+            describe_local_failures,
+            describe_remote_failures,
+        )
 
         if cluster is None:
             return describe_remote_failures(kubeconfig, self._started_s)
-        return cluster.run(describe_failures, cluster.cluster.client, self._started_s)
+        return cluster.run(describe_local_failures, cluster.cluster.client, self._started_s)

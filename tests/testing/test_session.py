@@ -88,6 +88,8 @@ async def fail(client):
     await client.apply(pod("bad", r"printf 'no \\033[2Jdatabase\\n'; exit 3"))
     await client.wait_for("pod/good", "jsonpath={.status.phase}=Succeeded", timeout_s=120)
     await client.wait_for("pod/bad", "jsonpath={.status.phase}=Failed", timeout_s=120)
+    # Events are written in the background.
+    await client.wait_for("event/homeless.*", "create", timeout_s=120)
     pytest.fail("expected", pytrace=False)
 
 async def fail_remotely():
@@ -125,5 +127,6 @@ def test_a_failure_shows_warnings_and_failing_pods(tmp_path, command, arguments,
     output = run_suite(tmp_path, {"test_it.py": FAILING}, *arguments, command=command)
     log = "Pod default/bad: container c exited with code 3\n  | no \\x1b[2Jdatabase\n"
     assert output.count(log) == failures, output
-    assert output.count("Warning events:\n  Pod default/homeless: FailedScheduling") == failures
+    warning = "Warning events:\n  Pod default/homeless: FailedScheduling"
+    assert output.count(warning) == failures, output
     assert "| fine" not in output
