@@ -8,6 +8,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster, InvalidConfig, PythonImage, Timings
+from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import namespaces_unavailable
 from kube_actors.outbound import connect_socket
 from tests.faults.effects.world import SLOW_S, World, workload
@@ -36,6 +37,18 @@ kind: Service
 metadata: {name: peer}
 spec: {selector: {app: peer}, ports: [{port: 9, protocol: UDP}]}
 """
+CLAIM = """
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: fuse}
+provisioner: kube-actors.io/fuse
+volumeBindingMode: WaitForFirstConsumer
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {storageClassName: fuse, accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Mi}}}
+"""
 
 
 class RealWorld(World):
@@ -60,9 +73,9 @@ class RealWorld(World):
 
 
 @asynccontextmanager
-async def real_world():
+async def real_world(*, has_fuse=False):
     """Yield a world whose subject is a process on node-1, or skip the test."""
-    if refused := namespaces_unavailable():
+    if refused := namespaces_unavailable() or (has_fuse and FUSE.obstacle()):
         pytest.skip(refused)
     images = {"subject": PythonImage(Path(__file__).parent, working_dir="/app")}
     timings = Timings(restart_backoff_s=0.5, restart_backoff_max_s=1, node_grace_s=600)
@@ -81,7 +94,12 @@ async def real_world():
         except InvalidConfig as lacking:
             pytest.skip(str(lacking))
         await cluster.client.apply(PEER)
-        await cluster.client.apply(workload())
+        subject = workload()
+        if has_fuse:
+            await cluster.client.apply(CLAIM)
+            volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+            subject["spec"]["template"]["spec"]["volumes"] = [volume]
+        await cluster.client.apply(subject)
         await cluster.wait_for("pod/peer", "Ready", timeout_s=120)
         await cluster.wait_for("deployment/subject", "Available", timeout_s=120)
         yield RealWorld(cluster, {})

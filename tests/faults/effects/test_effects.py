@@ -82,12 +82,14 @@ async def test_faults_on_pods_and_nodes_have_their_effect(kind):
 @needs_linux
 @pytest.mark.real_time
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("part", ["unreached", "pod", "node", "deployment"])
+@pytest.mark.parametrize("part", ["unreached", "volume", "pod", "node", "deployment"])
 async def test_faults_on_real_pods_have_their_effect(part):
     def part_of(row):
+        if CATALOGUE[row.fault].group in ("disk", "io"):
+            return "volume"
         return "unreached" if row.cells["real"] in (REJECTED, WARNS) else row.target
 
-    async with real_world() as world:
+    async with real_world(has_fuse=part == "volume") as world:
         await check_all(
             world, [r for r in ROWS if "real" in r.cells and part_of(r) == part], "real"
         )
