@@ -42,6 +42,7 @@ from kube_actors.chaos.report import (
 from kube_actors.chaos.run import BrokenClient
 from kube_actors.chaos.search import (
     Interrupted,
+    check_disks,
     confirm,
     run_once,
     run_seed,
@@ -56,6 +57,7 @@ __all__ = [
     "Chart",
     "BrokenClient",
     "read_client",
+    "check_disks",
     "confirm",
     "HEAD",
     "Interrupted",

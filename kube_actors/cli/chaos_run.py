@@ -161,6 +161,8 @@ class _Test:
             raise ValueError(
                 "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
             )
+        if warning := chaos.check_disks(plan):
+            echo(f"warning: {warning}", err=True)
         budget = Budget(expired=lambda: campaign.expired() and bool(self.results[-1].injected))
         if only or self._wants_sweep(plan):
             bar = ProgressBar(0, "runs of the sweep")

@@ -162,6 +162,21 @@ class Commands:
         replaced = ("seed", "seeds", "runs", "sweep")
         return Step("try more combinations of faults", self._again(more, replaced))
 
+    def damage_disks(self, results: "Sequence[Result]") -> str:
+        """If real pods' data passed without disk faults, return the command that tries them."""
+        from kube_actors.chaos.plan import CORRUPTION, DAMAGING
+
+        faults = {hit.fault.name for run in results for hit in run.hits}
+        if self._campaign.interrupted or faults & DAMAGING or any(r.violation for r in results):
+            return ""
+        checked = [run for run in results if run.writes or run.history]
+        if not any(CORRUPTION in r.real_pod_faults and r.application.provisioners for r in checked):
+            return ""
+        # A single pod cannot keep a limit on a damaged disk, and there will be no drain.
+        limits = [flag.removeprefix("--").replace("-", "_") for flag in _LIMIT_FLAGS]
+        replaced = (*_NARROWING, *limits, "seeds", "runs", "sweep")
+        return self._again(["--fault", "disk", "--sweep-only"], replaced)
+
     def _again(self, more: Sequence[str], without: Collection[str] = ()) -> str:
         """Return the current command with ``more`` words, and ``without`` some parameters."""
         return self._command([*self._given_words(without), *more])

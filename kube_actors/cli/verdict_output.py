@@ -23,6 +23,8 @@ def print_verdict(
     is_complete: bool,
 ) -> None:
     """Print the notes and the verdict, and give the campaign its result for ``--json``."""
+    from attrs import asdict
+
     from kube_actors import chaos
     from kube_actors.campaign import exemptions_to_data
 
@@ -30,6 +32,8 @@ def print_verdict(
     headline, _ = chaos.headline(results, rows, is_complete=is_complete)
     failed = [run for run in results if run.violation]
     ending = [f"report: {page}"] if page else []
+    if command := commands.damage_disks(results):
+        ending += ["to damage one member's disk too:", f"  {command}"]
     if step := commands.next_step(results, rows):
         ending += [f"next, {step.purpose}:", f"  {step.command}"]
     echo("", *commands.notes(), *chaos.closing_notes(results, rows))
@@ -42,6 +46,8 @@ def print_verdict(
         remarks=chaos.remarks(results, rows),
         exemptions=exemptions_to_data(chaos.exemptions_of(results)),
         headline=headline,
+        file_losses={run.name: list(map(asdict, run.losses)) for run in failed if run.losses},
+        unmeasured_runs={run.name: run.not_measured for run in results if run.not_measured},
         unmeasured={name: text for run in results for name, text in run.unmeasured.items()},
     )
     columns = shutil.get_terminal_size().columns if is_terminal() else None

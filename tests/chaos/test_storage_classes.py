@@ -61,7 +61,7 @@ async def test_for_real_pods_a_class_gets_disks_and_stays_the_default():
         storage_class("maybe-a-pod", "example.com/b"),
     ]
     storage = Storage(classes, "real")
-    storage.has_disks = True
+    storage.provisioner = "kube-actors.io/disk"
     async with Cluster(1, 0, admission=storage.admission()) as cluster:
         client = cluster.client
 

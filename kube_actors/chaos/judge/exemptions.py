@@ -40,6 +40,11 @@ BARE_POD: Final = Exemption("bare-pod", "The sweep deleted a pod that nothing re
 RECOVERED_CRASH: Final = Exemption(
     "recovered-crash", "A container crashed by itself, and the application recovered."
 )
+DAMAGED_MEMBER: Final = Exemption(
+    "damaged-member",
+    "A real pod refused to start after a fault had damaged its disk. If that left no majority of "
+    "a group, requests and reads could fail too.",
+)
 FAILED_JOB: Final = Exemption(
     "failed-job", "A Job that is no hook had failed at the end, or its pods were still failing."
 )
@@ -103,6 +108,7 @@ EXEMPTIONS: Final = (
     CHANGED_RESPONSE,
     BARE_POD,
     RECOVERED_CRASH,
+    DAMAGED_MEMBER,
     FAILED_JOB,
     LAGGING_REPLICA,
     STANDBY_REPLICA,

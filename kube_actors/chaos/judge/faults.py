@@ -10,7 +10,15 @@ from kube_actors.chaos.plan import Plan, name_of
 from kube_actors.chaos.record import Exit, Hit, Record, Withheld
 from kube_actors.faults import Fault, parse_selectors
 
-_ENDING: Final = ("kill", "crash", "shutdown", "container-exit", "oom-kill", "pod-failure")
+_ENDING: Final = (
+    "kill",
+    "crash",
+    "shutdown",
+    "container-exit",
+    "oom-kill",
+    "pod-failure",
+    "disk-corrupt",
+)
 """The faults that end containers without deleting their pod."""
 _ROUNDING_S: Final = 1e-6
 """On virtual time, a fault and its exit are at one instant."""

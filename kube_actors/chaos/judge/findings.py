@@ -7,7 +7,7 @@ from attrs import frozen
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import Diagnosis
 from kube_actors.chaos.plan import PodState
-from kube_actors.chaos.record import Exit, Holdup, Read, Silence, Stop
+from kube_actors.chaos.record import Exit, Holdup, Read, Silence, SparedVolume, Stop
 from kube_actors.checkers import ReadAudit, WriteAudit
 from kube_actors.checkers.consistency import Anomaly
 from kube_actors.checkers.linearizability import Judgement, Model
@@ -204,6 +204,8 @@ class RunVerdict:
         reads: What the reads during the faults showed, if one succeeded.
         diagnoses: The harms that the run did, whether or not they are findings, and their causes.
         history: What the checker said of the operations of the client file's workload.
+        spared: The volumes for want of whose disks its power cuts were only restarts.
+        is_unread: True if the data could not be checked, because a damaged member stayed down.
     """
 
     findings: tuple[RunFinding, ...]
@@ -217,6 +219,8 @@ class RunVerdict:
     reads: ReadAudit | None = None
     diagnoses: tuple[Diagnosis, ...] = ()
     history: HistoryAudit | None = None
+    spared: tuple[SparedVolume, ...] = ()
+    is_unread: bool = False
 
 
 Observations = list[RunFinding | Exempted]

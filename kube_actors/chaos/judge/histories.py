@@ -144,7 +144,7 @@ def judge_operations(record: Record) -> tuple[HistoryAudit | None, Observations]
     if anomaly:
         time_s = max((call.ended_s for call in anomaly.calls), default=record.end_s)
         found.insert(0, RunFinding(INVALID_HISTORY, history.subject, max(time_s, 0), audit))
-    elif doubt and not record.stop:
+    elif doubt and not (record.stop or record.lacks_majority):
         found.insert(0, RunFinding(UNKNOWN_HISTORY, history.subject, record.end_s, audit))
     return audit, found
 

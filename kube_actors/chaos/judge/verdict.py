@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.availability import judge_availability
 from kube_actors.chaos.judge.causes import diagnose
+from kube_actors.chaos.judge.disks import damaged_pods, judge_refused_starts, spared_by_power_cuts
 from kube_actors.chaos.judge.exemptions import (
     BARE_POD,
     FAILED_JOB,
@@ -49,6 +50,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     of_rollouts = judge_rollouts(record)
     seen = [
         *_stop(record),
+        *judge_refused_starts(record),
         *_violated_properties(record),
         *of_history,
         *of_operations,
@@ -64,7 +66,8 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         jobs = failed_jobs(record, crashes)
         seen += (Exempted(FAILED_JOB, job) for job in jobs)
         stuck = {each.object for each in of_rollouts if isinstance(each, RunFinding)}
-        over = (crash for crash in crashes if crash.workload not in stuck)
+        stuck |= {member.pod for member in record.refused_starts}
+        over = (crash for crash in crashes if stuck.isdisjoint((crash.workload, crash.pod)))
         seen += (Exempted(RECOVERED_CRASH, c.workload) for c in over if c.is_server or not jobs)
     findings = tuple(each for each in seen if isinstance(each, RunFinding))
     checks = _checks(plan, record) | {
@@ -74,6 +77,7 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
     }
     if history and not history.doubt:
         checks[f"{INVALID_HISTORY} ({history.model})"] = True
+    is_read = bool(audit or (history and not history.doubt))
     return RunVerdict(
         findings,
         find_trouble(plan, record, findings),
@@ -86,13 +90,16 @@ def judge_run(plan: Plan, record: Record, *, may_miss: bool = False) -> RunVerdi
         reads=reads,
         diagnoses=tuple(diagnose(record, crashes)),
         history=history,
+        spared=tuple(spared_by_power_cuts(plan, record)),
+        is_unread=bool(plan.write_check) and record.lacks_majority and not is_read,
     )
 
 
 def is_damaged(record: Record, verdict: RunVerdict) -> bool:
     """Check whether a run left its application in a state that could spoil another run.
 
-    Wrong writes alone do not, unless the replicas disagree about them.
+    Wrong writes alone do not, unless the replicas disagree about them. A damaged disk does even if
+    its member recovered: the next fault could take the only other copy of some data.
     """
     passing = (LongOutage, ManyErrors, FewRequests, Silence, Holdup, StaleReads)
     details = [finding.detail for finding in verdict.findings]
@@ -101,6 +108,7 @@ def is_damaged(record: Record, verdict: RunVerdict) -> bool:
         for each in details
     )
     has_lasting |= any(traffic.stays_changed for traffic in record.traffic.values())
+    has_lasting |= bool(damaged_pods(record))
     return bool(has_lasting or verdict.trouble or record.lost_pods or record.unfinished)
 
 
@@ -130,9 +138,9 @@ def _checks(plan: Plan, record: Record) -> dict[str, object]:
     limits = plan.limits if has_started and not record.is_preparation else Limits()
     return {
         "start": True,
-        "recovery": record.ready or record.injections,
+        "recovery": (record.ready or record.injections) and not record.lacks_majority,
         "always": plan.always and not record.is_preparation,
-        "expect": plan.expect and has_started,
+        "expect": plan.expect and has_started and not record.lacks_majority,
         "probes": plan.probes,
         "the pods' properties": record.properties,
         "the store's protocol": record.has_monitor,

@@ -105,17 +105,21 @@ def judge_writes(plan: Plan, record: Record) -> tuple[WriteAudit | None, Observa
     service = plan.requests.read.target.service_name if plan.requests else history.subject
     unfinished = UnfinishedReads(plan.read_timeout_s, failed)
     unchecked = RunFinding("unchecked-writes", service, record.end_s, unfinished)
+    is_excused = bool(failed) and record.lacks_majority
     # A replica that cannot be read must not hide what the others have lost.
+    unreadable = {read.replica for read in history.rounds[-1] if read.counts is None}
     others = tuple(
         answered
         for reads in history.rounds
-        if (answered := tuple(r for r in reads if failed and r.replica != failed.replica))
+        if (answered := tuple(r for r in reads if failed and r.replica not in unreadable))
     )
     if not reads_left_s(check, rest := evolve(history, rounds=others)):
         audit, found = _judge_answers(check, rest, record)
+        if is_excused:
+            return audit, found
         if wrong := [each for each in found if isinstance(each, RunFinding)]:
             return audit, [*wrong, unchecked]
-    return None, [unchecked]
+    return None, [] if is_excused else [unchecked]
 
 
 def _judge_answers(

@@ -16,6 +16,7 @@ from kube_actors.chaos.plan.application import (
     Objects,
     PodState,
     Workload,
+    claims_of,
     count_ready,
     crashing_owned_pod,
     is_node_local,
@@ -30,6 +31,7 @@ from kube_actors.chaos.plan.application import (
 )
 from kube_actors.chaos.plan.chaos_mesh import read_faults
 from kube_actors.chaos.plan.client_file import check_model, read_client
+from kube_actors.chaos.plan.disk_faults import CORRUPTION, DAMAGING, named_disk_faults
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted
 from kube_actors.chaos.plan.experiments import (
     combination,
@@ -97,6 +99,10 @@ from kube_actors.chaos.plan.workloads import (
 )
 
 __all__ = [
+    "CORRUPTION",
+    "DAMAGING",
+    "claims_of",
+    "named_disk_faults",
     "Functions",
     "check_model",
     "SET_SIGNATURES",

@@ -8,6 +8,7 @@ from attrs import Factory, frozen
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_label_selector, from_labels
+from kube_actors.api.storage import DISK_PROVISIONERS
 
 Objects = Mapping[str, list[Object]]
 WORKLOAD_PLURALS: Final = ("deployments", "statefulsets", "daemonsets", "replicasets", "pods")
@@ -122,6 +123,7 @@ class Application:
         leaders: The pods that hold a Lease.
         specs: The spec of each Service, by name.
         webhooks: The admission webhooks, by name.
+        provisioners: Those of the claims of each workload that has one; "" for an unknown class.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
@@ -130,6 +132,7 @@ class Application:
     leaders: tuple[str, ...] = ()
     specs: Mapping[str, Object] = Factory(dict)
     webhooks: Mapping[str, Webhook] = Factory(dict)
+    provisioners: Mapping[str, tuple[str, ...]] = Factory(dict)
 
     @classmethod
     def of(cls, objects: Objects, *, with_empty: bool = False) -> "Application":
@@ -156,9 +159,9 @@ class Application:
         leaders = [pod for pod in objects.get("pods", ()) if pod["metadata"]["name"] in holders]
         specs = {name_of(service): service["spec"] for service in objects.get("services", ())}
         zones = dict(sorted(zones.items()))
-        return cls(
-            workloads, services, zones, tuple(map(name_of, leaders)), specs, _webhooks(objects)
-        )
+        names, webhooks = tuple(map(name_of, leaders)), _webhooks(objects)
+        provisioners = _provisioners(workloads, objects)
+        return cls(workloads, services, zones, names, specs, webhooks, provisioners)
 
     def spec_of(self, subject: str) -> Object:
         """Return the spec of a Service, or of a probe's Service; for a workload, an empty one."""
@@ -169,6 +172,12 @@ class Application:
         """The nodes that run its pods."""
         pods = (pod for workload in self.workloads.values() for pod in workload.pods)
         return sorted({state_of(pod).node for pod in pods} - {""})
+
+    @property
+    def on_disks(self) -> set[str]:
+        """The workloads with a volume that loses unsynced writes in a power cut."""
+        provisioners = self.provisioners.items()
+        return {name for name, own in provisioners if not set(own).isdisjoint(DISK_PROVISIONERS)}
 
 
 def name_of(obj: Object) -> str:
@@ -249,6 +258,28 @@ def _selects(obj: Object, pods: Sequence[Object]) -> bool:
 
 def _as_pod(workload: Workload) -> Object:
     return {"metadata": {**workload.object["metadata"], "labels": _labels(workload.template)}}
+
+
+def claims_of(pod: Object) -> list[str]:
+    """Return the names of the claims that a pod may write to, as ``name_of`` gives them."""
+    sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
+    prefix = f"persistentvolumeclaim/{pod['metadata']['namespace']}/"
+    return [prefix + each["claimName"] for each in sources if each and not each.get("readOnly")]
+
+
+def _provisioners(
+    workloads: Mapping[str, Workload], objects: Objects
+) -> dict[str, tuple[str, ...]]:
+    classes = {c["metadata"]["name"]: c["provisioner"] for c in objects.get("storageclasses", ())}
+    by_claim = {
+        name_of(claim): classes.get(claim["spec"].get("storageClassName"), "")
+        for claim in objects.get("persistentvolumeclaims", ())
+    }
+    return {
+        name: tuple(by_claim.get(claim, "") for claim in claims)
+        for name, workload in workloads.items()
+        if workload.pods and (claims := claims_of(workload.pods[0]))
+    }
 
 
 def _webhooks(objects: Objects) -> dict[str, Webhook]:

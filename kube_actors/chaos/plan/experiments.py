@@ -15,6 +15,7 @@ from kube_actors.chaos.plan.application import (
     name_of,
     state_of,
 )
+from kube_actors.chaos.plan.disk_faults import disk_entries, disk_experiments
 from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
 from kube_actors.chaos.plan.group_faults import group_entries, group_experiments
 from kube_actors.chaos.plan.groups import Group
@@ -135,6 +136,7 @@ def sweep(
     """Return one experiment for each node, zone, drain, rollout and workload, and the restarts.
 
     The faults of the ``groups`` come first; with real pods, the short and dangerous ones do.
+    Faults of a real pod's disk come last, since the application starts anew after each damage.
     """
     random = Random(f"{seed}/sweep")
     drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
@@ -176,11 +178,12 @@ def sweep(
     if plan.real_time:
         checks_data = plan.write_check is not None
         found.sort(key=lambda each: urgency(each.schedule, checks_data=checks_data))
-    return [
+    wanted = [
         experiment
         for experiment in found
         if all(is_wanted(entry.fault.name, plan.faults) for entry in experiment.schedule.entries)
     ]
+    return [*wanted, *disk_experiments(plan, app, groups, real_pod_faults, random)]
 
 
 def _restarts(plan: Plan, app: Application, begin_s: float) -> Iterator[Experiment]:
@@ -306,14 +309,17 @@ def combination(
     nodes = tuple(node.removeprefix("node/") for node in hosts or app.zones)
     topology = Topology(masters, nodes, tuple(selectors))
     general = faults.generated_faults(topology)
-    _require_known(wanted, sorted({*aimed, *general}))
+    of_disks = list(disk_experiments(plan, app, groups, real_pod_faults, random))
+    damage = disk_entries(of_disks, seed, duration_s)
+    damaging = {each.schedule.entries[0].fault.name for each in of_disks}
+    _require_known(wanted, sorted({*aimed, *general, *damaging}))
     names = [name for name in aimed if is_wanted(name, wanted)]
     others = [name for name in general if is_wanted(name, wanted)]
     if protocol := _protocol_of(plan):
         others = [name for name in others if name in wanted or _is_tolerated(protocol, name)]
     background = faults.generate(seed, topology, duration_s, others).entries
     if not names:
-        return Schedule(background)
+        return Schedule([*background, *damage] if others or not damage else damage)
     kept = len(background) // (1 if protocol else 3)
     entries = random.sample(background, kept if others else 0)
     enabled = random.sample(names, min(random.randint(3, 6), len(names)))
@@ -324,7 +330,7 @@ def combination(
         for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
         entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
     possible = real_pod_faults if plan.real_time else _SIMULATED
-    return Schedule([*entries, *group_entries(plan, seed, app, groups, possible)])
+    return Schedule([*entries, *damage, *group_entries(plan, seed, app, groups, possible)])
 
 
 def _require_known(wanted: Collection[str], possible: list[str]) -> None:

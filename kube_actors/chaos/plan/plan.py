@@ -226,6 +226,11 @@ class Plan:
         return self.client or self.requests
 
     @property
+    def checks_data(self) -> bool:
+        """True if a client's writes or the pods' history are checked."""
+        return bool(self.write_check or self.model)
+
+    @property
     def workload(self) -> str:
         """The workload of the client file, as ``--model`` names it; "" for a set of writes."""
         return choose_workload(self.client.functions, self.model) if self.client else ""

@@ -22,6 +22,7 @@ from kube_actors.chaos.record.events import (
     Phase,
     Problem,
     Read,
+    RefusedStart,
     Rejection,
     RequestsFail,
     ScriptedProbe,
@@ -53,6 +54,7 @@ from kube_actors.chaos.record.traffic import (
 )
 
 __all__ = [
+    "RefusedStart",
     "Operation",
     "OperationHistory",
     "Outcome",

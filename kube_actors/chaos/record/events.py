@@ -8,7 +8,7 @@ from attrs import Factory, frozen
 from kube_actors.api import Object
 from kube_actors.chaos.plan import PodState, Probe
 from kube_actors.checkers import Write
-from kube_actors.faults import Entry, Fault, Partition
+from kube_actors.faults import Entry, Fault, FileLoss, Partition
 from kube_actors.invariants import Violation
 
 # -- faults
@@ -31,12 +31,16 @@ class Hit(NamedTuple):
 
 @frozen
 class Injection:
-    """A hit, with the injector's description and warnings, and the API's ``refusal`` if any."""
+    """A hit, with the injector's description and warnings, and the API's ``refusal`` if any.
+
+    ``losses`` are what it took away from the files of real pods.
+    """
 
     hit: Hit
     description: str = ""
     warnings: tuple[str, ...] = ()
     refusal: str = ""
+    losses: tuple[FileLoss, ...] = ()
 
 
 @frozen
@@ -92,6 +96,15 @@ class Exit:
     def name(self) -> str:
         """Its name in logs, ``POD/CONTAINER``."""
         return f"{self.pod.rpartition('/')[2]}/{self.container}"
+
+
+@frozen
+class RefusedStart:
+    """A pod that kept failing to start, or never became ready, on the claims of ``damaged_pod``."""
+
+    pod: str
+    workload: str
+    damaged_pod: str
 
 
 class LogGap(NamedTuple):
@@ -289,7 +302,7 @@ class Misplaced:
 class NoDisks:
     """Why the default StorageClass provides no disk volumes. ``lacking`` is the machine's need."""
 
-    cause: Literal["real time", "own class", "runtime", "machine"]
+    cause: Literal["real time", "own class", "runtime", "machine", "no check"]
     lacking: str = ""
 
 

@@ -14,6 +14,7 @@ from kube_actors.chaos.record.events import (
     Injection,
     LogGap,
     Note,
+    RefusedStart,
     Silence,
     Stop,
     Withheld,
@@ -50,6 +51,7 @@ class Record:
         totals: What the faults affected.
         ready: Each workload's ready replicas, as (time, count) at each change.
         lost_pods: The bare pods that were gone at the end.
+        refused_starts: The pods with a damaged disk for which the recovery did not wait.
         unfinished: The workloads whose rollout did not finish.
         holdups: The longest that each workload held up a drain.
         traffic: The figures of each Service and probe, and of each workload without a Service.
@@ -98,6 +100,7 @@ class Record:
     pods: Mapping[str, PodTimeline] = Factory(dict)
     exits: tuple[Exit, ...] = ()
     lost_pods: tuple[str, ...] = ()
+    refused_starts: tuple[RefusedStart, ...] = ()
     unfinished: tuple[str, ...] = ()
     holdups: Mapping[str, Holdup] = Factory(dict)
 
@@ -137,6 +140,19 @@ class Record:
         """The one fault that the run tries. In the sweep, the faults before it only move pods."""
         is_sole = len(self.injections) == 1 or (self.injections and self.group)
         return self.hits[-1] if is_sole and not self.is_preparation else None
+
+    @property
+    def lacks_majority(self) -> bool:
+        """True if a pod refused to start, and no majority of a group is left to stand in for it."""
+        down = [member.workload for member in self.refused_starts]
+        return not all(
+            any(
+                workload in group.workloads
+                and 2 * sum(map(down.count, group.workloads)) < len(group.members)
+                for group in self.groups
+            )
+            for workload in down
+        )
 
     def is_scripted(self, pod: Object, image: str) -> bool:
         """Check whether an image of a pod runs no program."""

@@ -25,7 +25,7 @@ from kube_actors.chaos.report.terminal import (
     worst_failed_run,
 )
 from kube_actors.chaos.report.unused_input import require_checked, unused_faults
-from kube_actors.chaos.report.wording import result_of
+from kube_actors.chaos.report.wording import describe_no_disks, result_of
 
 __all__ = [
     "HEAD",
@@ -36,6 +36,7 @@ __all__ = [
     "as_written",
     "closing_notes",
     "compared",
+    "describe_no_disks",
     "exemptions_of",
     "finding_of",
     "headline",

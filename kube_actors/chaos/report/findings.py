@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from kube_actors.chaos.judge import INVALID_HISTORY
 from kube_actors.chaos.record import Exit
 from kube_actors.chaos.report.dependencies import Dependency, find_dependencies
+from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (
     LIMIT_CHECKS,
     FailedCheck,
@@ -133,6 +134,8 @@ def _of_check(check: FailedCheck) -> FindingText:
     for row in rows:
         label = "cause" if row.result is run else f"cause under {_under(row)}"
         lines += [f"{label}: {_cause(row)}", *_remedy_lines(row)]
+    if violation.invariant not in LIMIT_CHECKS:
+        lines += loss_lines(run.losses, 1)
     if others:
         faults = [faults_of(other) for other in others if other.group][:_OTHER_RUNS_MAX]
         examples = f": {'; '.join(faults)}" if faults else ""

@@ -18,6 +18,7 @@ from kube_actors.campaign.report import (
 )
 from kube_actors.chaos.plan import READY, short_name
 from kube_actors.chaos.record import write_record
+from kube_actors.chaos.report.disks import describe_loss, loss_lines
 from kube_actors.chaos.report.failed_checks import DATA_CHECKS, READINESS_CHECKS, workloads_of
 from kube_actors.chaos.report.findings import FindingText, findings_of
 from kube_actors.chaos.report.history_page import history_blocks, save_history
@@ -57,6 +58,7 @@ def finding_of(result: Result, replay: str) -> Finding:
     assert result.violation is not None
     details = [f"  {entry}" for entry in result.schedule.entries]
     details += (f"also {v.invariant}, by {v.object}: {v.text}" for v in result.further_violations)
+    details += loss_lines(result.losses)
     if result.repeats:
         details.append(result.recurrence)
     return Finding.of(result.name, result.seed, result.violation, replay, details)
@@ -118,7 +120,8 @@ def write_report(
         details = [*(found.lines() if found else ()), *about_run, *image_warnings(result)]
         cases.append(junit.Case(run_title(result), found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
-            title = f"{run_title(result)}: {'failed' if found else 'passed'}"
+            outcome = "not measured" if result.group and result.not_measured else "passed"
+            title = f"{run_title(result)}: {'failed' if found else outcome}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
             anchor = anchors[result.name]
             parts = [found or "", *about_run, *history_blocks(result, histories[result.name])]
@@ -279,7 +282,7 @@ def _data(results: Sequence[Result], anchors: Mapping[str, str]) -> Text:
             return Text(
                 f"{total:,} {text}", "cell down", f"#{anchors[max(counts, key=counts.__getitem__)]}"
             )
-    is_whole = len(audits) == len(results)
+    is_whole = len(audits) == len(results) and not any(run.not_measured for run in results)
     return Text("none lost", "cell well") if is_whole else Text("not measured", "cell faint")
 
 
@@ -296,6 +299,9 @@ def _observations(result: Result, directory: Path, anchor: str) -> Iterator[Bloc
             (f"Acknowledged write (up to {_WRITES_MAX} of each kind)", "sent at", "outcome"),
             [(write.value, f"{write.sent_s:.1f} s", fate) for write, fate in fates],
         )
+    if result.losses:
+        head = f"What the faults took away (up to {_WRITES_MAX} of {len(result.losses):,} changes)"
+        yield Table((head,), [(describe_loss(loss),) for loss in result.losses[:_WRITES_MAX]])
     yield Table(
         ("Requests to", "sent", "failed", "longest outage"),
         [

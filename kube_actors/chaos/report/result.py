@@ -11,7 +11,7 @@ from kube_actors.chaos.judge.causes import Diagnosis, Signal, pods_at
 from kube_actors.chaos.plan import Application, Group, PodState, Visit
 from kube_actors.chaos.record import Exit, Hit, Holdup, LogGap, Record, Traffic
 from kube_actors.checkers import ReadAudit, Write, WriteAudit
-from kube_actors.faults import Evidence, Schedule
+from kube_actors.faults import Evidence, FileLoss, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.node.runtimes import Property
 
@@ -75,6 +75,9 @@ class Result:
         diagnoses: The harms that the run did, and their causes.
         history: What the checker said of the operations of the client file's workload.
         history_file: Those operations as Jepsen's EDN, compressed with zlib.
+        losses: What its faults took away from files, the most relevant first.
+        refused_starts: The pods that refused to start on a damaged disk.
+        not_measured: Why it shows nothing about the safety of the data, although it was meant to.
         record: All that the run observed, for saving with the report.
     """
 
@@ -127,6 +130,9 @@ class Result:
     diagnoses: tuple[Diagnosis, ...] = ()
     history: HistoryAudit | None = None
     history_file: bytes = field(default=b"", repr=False)
+    losses: list[FileLoss] = Factory(list)
+    refused_starts: list[str] = Factory(list)
+    not_measured: str = ""
     record: Record | None = field(default=None, eq=False, repr=False)
 
     @property

@@ -82,6 +82,8 @@ def run_notes(result: Result, *, known_crashes: Collection[CrashKey] = ()) -> li
         *(f"a group: {_members(group)}" for group in groups),
         *(f"not injected: {with_names(text, result)}" for text in result.skipped),
         *(f"crashed: {describe_crash(crash)}" for crash in reversed(first.values())),
+        *(f"{pod} refused to start on its damaged disk" for pod in result.refused_starts),
+        *filter(None, [result.not_measured]),
     ]
 
 
@@ -162,6 +164,8 @@ def _doubts(results: Sequence[Result]) -> Iterator[str]:
     """Yield the reasons for which the test may have missed a weakness."""
     if unmeasured := len({name for result in results for name in result.unmeasured}):
         yield f"{unmeasured} Service{' was' if unmeasured == 1 else 's were'} not measured"
+    if count := sum(bool(run.not_measured and not run.violation) for run in results):
+        yield f"the loss of data was not measured in {counted(count, 'run')}"
     if broken := services_with_only_errors(results):
         names = ", ".join(short_object(name, results[0]) for name in broken)
         yield f"{names} did not serve visitors even before the faults"

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kube_actors.campaign import describe_exemptions
+from kube_actors.chaos.report.disks import loss_lines
 from kube_actors.chaos.report.failed_checks import (
     DATA_CHECKS,
     LIMIT_CHECKS,
@@ -56,7 +57,9 @@ class RunLog:
         outcome = "passed"
         if result.violation:
             outcome = "FAILED"
-        elif result.group and result.injected:
+        elif result.group and result.not_measured:
+            outcome = "not measured"
+        elif result.group and result.injected and not result.refused_starts:
             outcome = "recovered"
         if not result.group:
             outcome += f" after {counted(len(result.injected), 'fault')} in {result.end_s:.0f} s"
@@ -108,6 +111,7 @@ def _circumstances(result: Result) -> Iterator[str]:
     if result.violation and result.violation.faults:
         yield f"active faults: {'; '.join(result.violation.faults)}"
     yield from (f"  {entry}" for entry in result.schedule.entries)
+    yield from loss_lines(result.losses)
     if result.repeats:
         yield result.recurrence
 
@@ -125,6 +129,8 @@ def closing_notes(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
             text = f"{len(passed)} of {len(runs)} {noun} passed"
             if down := sum(bool(outages(run)) for run in passed):
                 text += f", {down} of them with an outage"
+            if unmeasured := sum(bool(run.not_measured) for run in passed):
+                text += f"; {unmeasured} did not measure the loss of data"
             lines.append(text)
     return list(filter(None, lines))
 

@@ -60,6 +60,7 @@ from kube_actors.chaos.record import (
 )
 from kube_actors.chaos.report.audits import compressed_history, describe_audit
 from kube_actors.chaos.report.causes import describe_state, why_not_ready
+from kube_actors.chaos.report.disks import ranked_losses, why_not_measured
 from kube_actors.chaos.report.hazards import find_hazards
 from kube_actors.chaos.report.phrases import (
     describe_crash,
@@ -89,6 +90,7 @@ _NO_DISKS: Final = {
     "own class": f"the manifests define the StorageClass {DEFAULT_CLASS}",
     "runtime": "disk volumes need the runtime process or oci, with isolation",
     "machine": "disk volumes need ",
+    "no check": "without root or a check of data, claims are directories",
     "no claim": "it is not a claim",
     "other class": "it is not a disk volume",
 }
@@ -161,6 +163,9 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         diagnoses=verdict.diagnoses,
         history=verdict.history,
         history_file=compressed_history(record.operations),
+        losses=ranked_losses(record),
+        refused_starts=[member.pod for member in record.refused_starts],
+        not_measured=why_not_measured(verdict),
         record=record,
     )
 
@@ -416,6 +421,11 @@ def _run_warnings(plan: Plan, record: Record, verdict: RunVerdict) -> Iterator[s
     yield from map(_starvation, sorted(verdict.starved, key=lambda each: each.waited_s)[-1:])
 
 
+def describe_no_disks(obstacle: NoDisks) -> str:
+    """Say why claims get no disk volumes."""
+    return _NO_DISKS[obstacle.cause] + obstacle.lacking
+
+
 def _note(note: Note, plan: Plan) -> str:
     match note:
         case Notice(text):
@@ -440,10 +450,7 @@ def _note(note: Note, plan: Plan) -> str:
         case Misplaced(name):
             return f"the nodes of {name} do not follow the seed, so a fault of a node may miss it"
         case SparedVolume(name, volume, cause):
-            if isinstance(cause, NoDisks):
-                why = _NO_DISKS[cause.cause] + cause.lacking
-            else:
-                why = _NO_DISKS[cause]
+            why = describe_no_disks(cause) if isinstance(cause, NoDisks) else _NO_DISKS[cause]
             return f"a node's kill loses no unsynced write in the volume {volume} of {name}: {why}"
         case _:
             assert_never(note)

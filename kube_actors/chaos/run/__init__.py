@@ -5,7 +5,8 @@ It neither judges nor words a result.
 """
 
 from kube_actors.chaos.run.clients import BrokenClient
+from kube_actors.chaos.run.real_pods import disks_of
 from kube_actors.chaos.run.runner import ChaosRun
 from kube_actors.chaos.run.series import SeriesRun
 
-__all__ = ["BrokenClient", "SeriesRun", "ChaosRun"]
+__all__ = ["BrokenClient", "SeriesRun", "ChaosRun", "disks_of"]

@@ -296,6 +296,11 @@ class Load:
         for target in self._targets.values():
             target.responses = target.responses.for_next_run()
 
+    def expect_silence(self, workload: str) -> None:
+        """From now on, let a Service of this workload recover with only some of its endpoints."""
+        for target in self._targets.values():
+            target.responses.is_partial |= workload in target.route.workloads
+
     def has_outage(self) -> bool:
         """Check whether the latest requests to all endpoints of some target have failed."""
         begun = self._sent - math.ceil(REQUEST_S * self._rate) - 1

@@ -82,10 +82,10 @@ class Probation:
         """Return the time until the last probation ends, if no server crashes until then.
 
         A start after ``deadline_s`` does not prolong it, or there might be no end. The workloads
-        in ``left_out`` are not waited for.
+        and pods in ``left_out`` are not waited for.
         """
         grouped = pods_by_workload(self._objects)
-        ignored = {name_of(pod) for name in left_out for pod in grouped.get(name, ())}
+        ignored = {*left_out, *(name_of(p) for name in left_out for p in grouped.get(name, ()))}
         ends_s = [now_s]
         for server in _servers(self._objects):
             since_s = self._since_s(server, now_s)

@@ -1,20 +1,28 @@
 """What faults can do to a cluster's real pods, and the volumes with which a kill is a power cut."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 import anyio
 from anyio.abc import TaskStatus
 
 from kube_actors.api import Object
-from kube_actors.api.storage import DISK_PROVISIONER
+from kube_actors.api.storage import DISK_PROVISIONER, DISK_PROVISIONERS, FUSE_PROVISIONER
 from kube_actors.campaign import prefer_private
-from kube_actors.chaos.plan import DEFAULT_CLASS, Application, Objects, Plan, name_of
+from kube_actors.chaos.plan import (
+    CORRUPTION,
+    DEFAULT_CLASS,
+    Application,
+    Objects,
+    Plan,
+    name_of,
+    named_disk_faults,
+)
 from kube_actors.chaos.record import NoDisks, SparedVolume
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster import Cluster, NodeSpec, PodNetworkName, PreferPrivate
 from kube_actors.host import has_other_ids, is_real_root, mapping_command, shifting_obstacle
-from kube_actors.host.features import NAMESPACES, NFTABLES, SUBORDINATE_IDS
+from kube_actors.host.features import FUSE, NAMESPACES, NFTABLES, SUBORDINATE_IDS
 from kube_actors.node.images import IMAGE_RUNTIMES
 from kube_actors.node.runtimes import ProvidesDisks
 
@@ -53,22 +61,45 @@ def pod_faults(cluster: Cluster) -> frozenset[str]:
     if nodes and cluster.wiring.fabric is not None:
         names |= {"partition", "loss", "delay"}
     if nodes and all(node.runtime != "cri" for node in nodes):
+        names.add(CORRUPTION)
         names |= {"pause"} if shifting_obstacle() else {"pause", "clock-skew"}
     return frozenset(names)
 
 
-def why_no_disks(nodes: Sequence[NodeSpec]) -> NoDisks | None:
-    """Return why the nodes cannot provide disk volumes, or None."""
-    from kube_actors.node.runtimes import disks_unavailable, namespaces_unavailable
+def choose_disks(plan: Plan, nodes: Sequence[NodeSpec]) -> str | NoDisks:
+    """Return the provisioner of the disk volumes that claims get, or why they get directories.
 
+    FUSE costs more than ext4, so only a disk fault or, without ext4, a check of data gets it.
+    """
+    from kube_actors.node.runtimes import disks_unavailable
+
+    has_disk_faults = bool(named_disk_faults(plan))
+    if not (plan.skip_idle or has_disk_faults):
+        return NoDisks("real time")
     if any(node.runtime == "cri" or node.isolation == "none" for node in nodes):
         return NoDisks("runtime")
-    if lacking := disks_unavailable() or (namespaces_unavailable() and "mount namespaces"):
-        return NoDisks("machine", lacking)
-    return None
+    if obstacle := NAMESPACES.obstacle():
+        return NoDisks("machine", f"mount namespaces: {obstacle}")
+    if has_disk_faults and not FUSE.lack():
+        return FUSE_PROVISIONER
+    if plan.skip_idle and not disks_unavailable():
+        return DISK_PROVISIONER
+    if not (plan.checks_data or has_disk_faults):
+        return NoDisks("no check")
+    return NoDisks("machine", f"FUSE: {lack}") if (lack := FUSE.lack()) else FUSE_PROVISIONER
 
 
-async def use_disks(client: Client, manifests: Sequence[Object]) -> NoDisks | None:
+def disks_of(plan: Plan) -> str | NoDisks | None:
+    """Return what ``choose_disks`` will in each run; None if pods may have simulated disks."""
+    arguments: dict[str, Any] = {"nodes": plan.nodes, "pod_network": plan.pod_network}
+    cluster = Cluster(**arguments | dict(plan.cluster))
+    nodes = real_nodes(cluster)
+    return choose_disks(plan, nodes) if len(nodes) == len(cluster.config.nodes) else None
+
+
+async def use_disks(
+    client: Client, manifests: Sequence[Object], provisioner: str
+) -> NoDisks | None:
     """Make the default StorageClass provide disk volumes. Returns why it cannot, or None."""
     names = {(obj.get("kind"), (obj.get("metadata") or {}).get("name")) for obj in manifests}
     if ("StorageClass", DEFAULT_CLASS) in names:
@@ -76,7 +107,7 @@ async def use_disks(client: Client, manifests: Sequence[Object]) -> NoDisks | No
     found = await client.get("storageclasses", DEFAULT_CLASS)
     metadata = {key: found["metadata"][key] for key in ("name", "annotations")}
     await client.delete("storageclasses", DEFAULT_CLASS)  # Its provisioner is immutable.
-    await client.create({**found, "metadata": metadata, "provisioner": DISK_PROVISIONER})
+    await client.create({**found, "metadata": metadata, "provisioner": provisioner})
     return None
 
 
@@ -108,7 +139,7 @@ def spared_volumes(
     ``obstacle`` is why the default StorageClass provides no disk volumes, if it does not.
     """
     classes = objects.get("storageclasses", ())
-    disks = {c["metadata"]["name"] for c in classes if c["provisioner"] == DISK_PROVISIONER}
+    disks = {c["metadata"]["name"] for c in classes if c["provisioner"] in DISK_PROVISIONERS}
     claims = {
         name_of(claim): claim["spec"].get("storageClassName")
         for claim in objects.get("persistentvolumeclaims", ())

@@ -12,6 +12,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.campaign import check_failure
 from kube_actors.campaign.runner import settle
 from kube_actors.chaos.plan import (
+    DAMAGING,
     Application,
     Experiment,
     Objects,
@@ -29,11 +30,13 @@ from kube_actors.chaos.record import (
     Notice,
     NotReady,
     Record,
+    RefusedStart,
     RequestsFail,
     Withheld,
 )
 from kube_actors.chaos.run.checks import changed_object
 from kube_actors.chaos.run.clients import ReadsLeft, WorkloadClients, Writer
+from kube_actors.chaos.run.damage import Damage
 from kube_actors.chaos.run.probation import Probation
 from kube_actors.chaos.run.real_pods import lacks_of, real_nodes
 from kube_actors.chaos.run.start import ApplicationRun
@@ -58,7 +61,7 @@ _BURST_LAG_S, _BURST_LEAD_S = 0.5, 2.0
 _PROBATION_POLL_S: Final = 5.0
 """Shorter than the kubelet's back-off, so that no crash loop hides between two polls."""
 _ENDS: Final = ("simulate.kube-actors.dev/run-s", "simulate.kube-actors.dev/unhealthy-after-s")
-_CRASHES: Final = ("kill", "container-exit", "oom-kill")
+_CRASHES: Final = ("kill", "container-exit", "oom-kill", "disk-corrupt")
 
 
 class ChaosRun(ApplicationRun):
@@ -74,6 +77,7 @@ class ChaosRun(ApplicationRun):
         self._reads_left_s, self._experiment = reads_left_s, experiment
         self._run_scopes: list[anyio.CancelScope] = []
         self._before: Objects = {}
+        self._damage, self._refusing = Damage(), set[str]()
         self._name_run()
 
     def _name_run(self) -> None:
@@ -130,6 +134,7 @@ class ChaosRun(ApplicationRun):
     async def recover(self) -> None:
         """Wait for the rollouts that the faults began and until all is well, then read back."""
         plan, self._phase = self._plan, "recovery"
+        await self._await_damaged()
         if any(isinstance(entry.fault, RolloutRestart) for entry in self._record.schedule.entries):
             await self._await_rollouts()
         await self._settle(plan.expect)
@@ -141,12 +146,33 @@ class ChaosRun(ApplicationRun):
         self._load.close_count()
         await self._await_probation()
 
+    async def _await_damaged(self) -> None:
+        """Wait until each member with a damaged disk is ready, or has refused to start."""
+
+        async def undecided() -> list[RefusedStart]:
+            unready = self._damage.unready(self._mirror.objects())
+            return [member for member in unready if member.pod not in self._refusing]
+
+        self._damage.end_faults(self._mirror.objects())
+        if await undecided():
+            for member in await settle(undecided, timeout_s=self._plan.recover_s, stable_s=0) or ():
+                self._note_refusal(member)
+
+    def _note_refusal(self, member: RefusedStart) -> None:
+        if member.pod not in self._refusing:
+            self._refusing.add(member.pod)
+            self._add(refused_starts=(*self._record.refused_starts, member))
+            self._load.expect_silence(member.workload)
+
     async def _read_back(self, writer: Writer | WorkloadClients) -> None:
         plan = self._plan
+        if self._record.lacks_majority:  # No answer is due, so do not wait long for one.
+            plan = evolve(plan, recover_s=plan.first_write_timeout_s)
         if isinstance(writer, Writer):
             self._add(writes=await writer.read_back(plan.read_timeout_s, self._reads_left_s))
             return
-        if failure := await writer.await_answers(plan.recover_s):
+        failure = await writer.await_answers(plan.recover_s, self._refusing)
+        if failure and not self._record.lacks_majority:
             member, rejection = failure
             self._stop_for(RequestsFail(rejection.reason), member, plan.recover_s)
             await anyio.sleep_forever()
@@ -179,7 +205,10 @@ class ChaosRun(ApplicationRun):
         """
         plan, probation = self._plan, self._probation
         deadline_s = anyio.current_time() + plan.recover_s
-        while left_s := probation.left_s(anyio.current_time(), deadline_s, self._record.unfinished):
+        while not self._record.lacks_majority:
+            left_out = (*self._record.unfinished, *self._refusing)
+            if not (left_s := probation.left_s(anyio.current_time(), deadline_s, left_out)):
+                break
             await anyio.sleep(min(math.ceil(left_s), _PROBATION_POLL_S))
             is_late = anyio.current_time() >= deadline_s
             if is_late and (found := self._problem(())) and isinstance(found[0], NotReady):
@@ -247,6 +276,8 @@ class ChaosRun(ApplicationRun):
             withheld = Withheld(entry, isinstance(error, UnsupportedFault), str(error))
             self._add(withheld=(*self._record.withheld, withheld))
             raise
+        if fault.name in DAMAGING and real_nodes(self.cluster):
+            self._damage.add(handle.targets, self._mirror.objects())
         if self._writer and self._plan.client:
             self._start_for_run(partial(self._send_bursts, self._writer, entry.for_s))
         return handle
@@ -305,7 +336,8 @@ class ChaosRun(ApplicationRun):
         for each in self.injections.values():
             handle, until_s = each.handle, end_s if each.end_s is None else each.end_s
             hit = Hit(each.begin_s, until_s, handle.fault, (*handle.targets, *handle.peers))
-            found.append(Injection(hit, str(handle), tuple(handle.warnings), handle.error))
+            warnings, losses = tuple(handle.warnings), tuple(handle.losses)
+            found.append(Injection(hit, str(handle), warnings, handle.error, losses))
         return found
 
     def _changed(self, plurals: set[str]) -> None:
@@ -315,6 +347,9 @@ class ChaosRun(ApplicationRun):
             self._load.pods_changed(objects)
             self._containers.follow(objects)
             self._probation.follow(objects, anyio.current_time())
+            for member, keeps_failing in self._damage.unready(objects).items():
+                if keeps_failing and self._phase == "recovery":
+                    self._note_refusal(member)
         if "endpointslices" in plurals:
             self._load.endpoints_changed(objects)
         # No manifest can keep a pod ready through a restart of all.

@@ -58,12 +58,12 @@ from kube_actors.chaos.run.load import Load
 from kube_actors.chaos.run.logs import Logs
 from kube_actors.chaos.run.placement import Placement, Rehearsal
 from kube_actors.chaos.run.real_pods import (
+    choose_disks,
     pod_faults,
     pod_network_of,
     real_nodes,
     spared_volumes,
     use_disks,
-    why_no_disks,
     write_back,
 )
 from kube_actors.chaos.run.storage import Storage
@@ -161,14 +161,16 @@ class ApplicationRun(ClusterRun[Record]):
         if cluster.monitor:
             cluster.monitor.subscribe(lambda found: self._stop_for(found, found.object))
         nodes = real_nodes(cluster)
-        no_disks: NoDisks | None = NoDisks("real time")
+        no_disks: NoDisks | None = None
         if nodes:
             self.tasks.start_soon(self._containers.watch_cpu)
             cluster.properties.include_all_containers()
             self.tasks.start_soon(cluster.properties.watch)
-        if nodes and plan.skip_idle:
-            self._storage.has_disks = (no_disks := why_no_disks(nodes)) is None
-            no_disks = no_disks or await use_disks(cluster.client, all_objects(plan))
+            if isinstance(choice := choose_disks(plan, nodes), NoDisks):
+                no_disks = choice
+            else:
+                self._storage.provisioner = choice
+                no_disks = await use_disks(cluster.client, all_objects(plan), choice)
         await self._survey.start()
         await self._install()
         await self._await_start()
@@ -179,7 +181,7 @@ class ApplicationRun(ClusterRun[Record]):
             self._notes += self._placement.finish(app)
         if nodes:
             self._notes += spared_volumes(app, objects, no_disks)
-        if nodes and plan.skip_idle:
+        if nodes and (plan.skip_idle or app.on_disks):
             await self.tasks.start(write_back, cluster)
         if plan.write_check:
             await self._begin_writes(plan.write_check)
@@ -339,7 +341,7 @@ class ApplicationRun(ClusterRun[Record]):
         async def problem() -> tuple[Problem, str] | None:
             if found := self._problem(checks):
                 return found
-            refusing = await self._load.refusing()
+            refusing = None if self._record.refused_starts else await self._load.refusing()
             return refusing and (RequestsFail(refusing[0]), refusing[1])
 
         timeout_s = self._plan.recover_s
@@ -355,14 +357,18 @@ class ApplicationRun(ClusterRun[Record]):
 
     def _problem(self, checks: Sequence[Check]) -> tuple[Problem, str] | None:
         """Return what is not well, and with which object."""
-        objects = self._mirror.objects()
+        if self._record.lacks_majority:
+            return None  # Whatever needs that store may be down too.
+        objects, damaged = self._mirror.objects(), [m.pod for m in self._record.refused_starts]
         counts, lost = replica_counts(objects), self._lost_pods(objects)
         for name in {**self._timelines.ready, **counts}:
             ready, desired = counts.get(name, (0, 1))
             if ready < desired and name not in lost:
                 pods = map(state_of, pods_by_workload(objects).get(name, ()))
-                pod = next((pod for pod in pods if pod.state != READY), None)
-                return NotReady(ready, desired, pod), name
+                unready = [pod for pod in pods if pod.state != READY]
+                others = [pod for pod in unready if pod.name not in damaged]
+                if ready + len(unready) - len(others) < desired:
+                    return NotReady(ready, desired, others[0] if others else None), name
         if self._phase == "recovery" and (crashing := crashing_owned_pod(objects)):
             return NotReady(0, 1, crashing), crashing.name
         writes = self._timelines.requests.get("API")

@@ -12,7 +12,6 @@ from anyio.abc import TaskGroup
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.storage import (
-    DISK_PROVISIONER,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
@@ -108,7 +107,7 @@ class Storage:
 
     Attributes:
         notes: What has been substituted.
-        has_disks: Whether real pods get disk volumes, and not directories.
+        provisioner: The built-in provisioner that stands in for the others, with real pods.
     """
 
     def __init__(
@@ -131,7 +130,7 @@ class Storage:
         }
         self._directory: Path | None = None
         self.notes: list[SimulatedClass] = []
-        self.has_disks = False
+        self.provisioner = LOCAL_PROVISIONER
 
     def admission(self) -> list[Mutating]:
         """Return the admission functions that the cluster needs."""
@@ -146,13 +145,13 @@ class Storage:
         if is_shared and self._pods == "rehearsal":
             annotations[SIMULATED_VOLUMES] = "shared"
             return
-        kind = "shared directory" if is_shared else "disk" if self.has_disks else "directory"
+        has_disks = self.provisioner != LOCAL_PROVISIONER
+        kind = "shared directory" if is_shared else "disk" if has_disks else "directory"
         if request.operation == "CREATE" and not request.dry_run:
             self._note(found, kind)
         for key in ("parameters", "mountOptions", "allowedTopologies"):
             found.pop(key, None)
-        own = DISK_PROVISIONER if self.has_disks else LOCAL_PROVISIONER
-        found["provisioner"] = _SHARED_PROVISIONER if is_shared else own
+        found["provisioner"] = _SHARED_PROVISIONER if is_shared else self.provisioner
         found["volumeBindingMode"] = "Immediate" if is_shared else "WaitForFirstConsumer"
 
     def _note(self, found: Object, kind: str) -> None:

@@ -4,10 +4,12 @@ It makes the sweep and the seeds, repeats and minimizes failures, and tries the 
 """
 
 from kube_actors.chaos.search.chart_values import with_chart_values
+from kube_actors.chaos.search.disks import check_disks
 from kube_actors.chaos.search.seeds import Interrupted, conclude, confirm, run_once, run_seed
 from kube_actors.chaos.search.sweep import run_seeds, run_sweep, try_remedies
 
 __all__ = [
+    "check_disks",
     "confirm",
     "Interrupted",
     "conclude",

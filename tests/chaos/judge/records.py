@@ -4,8 +4,9 @@ from attrs import evolve
 
 from kube_actors import faults
 from kube_actors.chaos.judge.verdict import judge_run
+from kube_actors.chaos.plan import Group
 from kube_actors.chaos.plan.plan import Plan, Probe, Request, Requests
-from kube_actors.chaos.record import Operation, OperationHistory
+from kube_actors.chaos.record import Operation, OperationHistory, RefusedStart
 from kube_actors.chaos.record.events import Exit, Hit, Injection, Read, Rejection, WriteHistory
 from kube_actors.chaos.record.record import Record
 from kube_actors.chaos.record.traffic import Failure, Traffic
@@ -23,6 +24,18 @@ def injected(fault, begin_s=1, end_s=None, **fields):
 
 def record(**fields):
     return evolve(Record(0, end_s=100, injections=(injected(faults.Pause(POD), 1, 9),)), **fields)
+
+
+def refused(members, rounds, fault=None):
+    """Return a run in which the first of a store's members refused to start after a fault."""
+    store, pods = "statefulset/default/web", tuple(f"pod/default/web-{n}" for n in range(members))
+    return record(
+        injections=(injected(fault or faults.DiskCorrupt(POD)),),
+        refused_starts=(RefusedStart(POD, store, POD),),
+        groups=(Group((store,), pods),) if members > 1 else (),
+        writes=reads(*rounds),
+        real_nodes=frozenset({"a"}),
+    )
 
 
 def down(seconds, failure=None, **fields):

@@ -26,6 +26,7 @@ from tests.chaos.judge.records import (
     outcome,
     reads,
     record,
+    refused,
 )
 
 LIMITED = evolve(PLAN, limits=Limits(outage_s=5))
@@ -72,6 +73,19 @@ STANDBY, RIGHT = ["ab !"] * 3, ["ab"] * 3
 
 # The exemption, a run that needs it, the nearest run that must fail, and how that fails.
 CASES = [
+    ("damaged-member", (REAL, refused(3, RIGHT)), (REAL, refused(3, ["ab a"] * 5)), "lost-writes"),
+    (
+        "damaged-member",
+        (REAL, refused(3, RIGHT)),
+        (REAL, refused(3, RIGHT, faults.DiskSlow(POD, 1))),
+        "recovery",
+    ),
+    (
+        "damaged-member",
+        (REAL, refused(1, ["!"] * 5)),
+        (REAL, refused(3, ["!"] * 5)),
+        "unchecked-writes",
+    ),
     (
         "changed-response",
         (LIMITED, record(traffic=down((), changes=Counter(["got status 404 for /"])))),

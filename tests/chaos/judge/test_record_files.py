@@ -11,7 +11,7 @@ from kube_actors.chaos import record as records
 from kube_actors.chaos.plan import Page, PodState, Probe, Visit
 from kube_actors.chaos.record import Record, read_record, write_record
 from kube_actors.invariants import Violation
-from tests.chaos.judge.records import WEB, down, ended, reads, record
+from tests.chaos.judge.records import WEB, down, ended, injected, reads, record
 
 REJECTION = records.Rejection("got status 503")
 PROBLEMS = [
@@ -53,6 +53,10 @@ def test_a_record_comes_back_equal(problem, tmp_path):
         writes=reads("ab !", during="a"),
         holdups={WEB: records.Holdup("drain", float("inf"), "")},
         notes=NOTES,
+        injections=(
+            injected(entry.fault, losses=(faults.FileLoss(WEB, "/\udcff", "tail", 1, 2),)),
+        ),
+        refused_starts=(records.RefusedStart(WEB, WEB, WEB),),
     )
     assert read_record(write_record(tmp_path / "run.json.gz", saved)) == saved
 

@@ -1,7 +1,7 @@
 """The clients of a workload: copies of the user's file that make operations at the same time."""
 
 from collections import deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Set
 from contextlib import asynccontextmanager
 from random import Random
 from typing import Final
@@ -335,12 +335,14 @@ class WorkloadClients:
 
     # -- the end
 
-    async def await_answers(self, timeout_s: float) -> tuple[str, Rejection] | None:
+    async def await_answers(
+        self, timeout_s: float, damaged: Set[str] = frozenset()
+    ) -> tuple[str, Rejection] | None:
         """End the load, and send bursts until as many members answer as before the faults.
 
         An old primary may go on for a while, so a last burst follows after the file's ``WATCH``,
         and only then are the kept locks released. Returns a member that does not answer within
-        ``timeout_s``, and why.
+        ``timeout_s``, and why. The ``damaged`` members, which may become more, need not answer.
         """
         self._is_finishing, self._key_to_keep = True, None
         while idle := next((client.idle for client in self._clients if client.idle), None):
@@ -350,18 +352,20 @@ class WorkloadClients:
         while True:
             answered = await self._answering_members()
             answering |= answered
+            in_use = self._members_in_use()
             if answered and watch_s:
                 await anyio.sleep(watch_s)
                 deadline_s, watch_s, answering = deadline_s + watch_s, 0, set()
             elif answered and self._keepers:
                 self._keepers.clear()
-            elif len(answering & self._members_in_use()) >= self._members_before:
+            elif len((answering | damaged) & in_use) >= self._members_before:
                 self._recovered = answering
                 return None
             elif anyio.current_time() < deadline_s:
                 await anyio.sleep(POLL_S)
             else:
-                failing = (c for c in self._regulars if c.member not in answering and c.rejection)
+                self._recovered, excused = answering, answering | damaged
+                failing = (c for c in self._regulars if c.member not in excused and c.rejection)
                 client = next(failing, self._regulars[0])
                 return client.member or self.subject, client.rejection or _NO_MEMBER
 

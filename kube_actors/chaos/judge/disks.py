@@ -1,0 +1,45 @@
+"""Judges members that refuse to start, and finds the power cuts that could lose nothing."""
+
+from collections.abc import Iterator
+
+from kube_actors.campaign import Exempted
+from kube_actors.chaos.judge.causes import victims
+from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
+from kube_actors.chaos.judge.findings import RunFinding
+from kube_actors.chaos.plan import DAMAGING, Plan
+from kube_actors.chaos.record import NotReady, Record, SparedVolume, Stop
+
+
+def damaged_pods(record: Record) -> set[str]:
+    """Return the real pods whose disk a fault of the run has damaged."""
+    hits = (hit for hit in record.hits if record.real_nodes and hit.fault.name in DAMAGING)
+    return {target for hit in hits for target in hit.targets if target.startswith("pod/")}
+
+
+def judge_refused_starts(record: Record) -> Iterator[RunFinding | Exempted]:
+    """Exempt each member that refused to start, if a fault had damaged its disk."""
+    for member in record.refused_starts:
+        if member.damaged_pod in damaged_pods(record):
+            yield Exempted(DAMAGED_MEMBER, member.pod)
+        else:
+            stop = Stop(NotReady(0, 1, None), member.pod, "recovery", record.end_s)
+            yield RunFinding("recovery", member.pod, record.end_s, stop)
+
+
+def spared_by_power_cuts(plan: Plan, record: Record) -> list[SparedVolume]:
+    """Return the volumes for want of whose disks the power cuts were only restarts.
+
+    Beside a disk volume elsewhere in the application, an ``emptyDir`` counts as scratch space.
+    """
+    app = record.application
+    cuts = [hit for hit in record.hits if hit.fault.name in ("kill", "crash")]
+    cuts = [hit for hit in cuts if plan.checks_data and app.zones.keys() & hit.targets]
+    hit = {name for name in app.workloads for cut in cuts if victims(record.pods, [name], cut)}
+    if not hit.isdisjoint(app.on_disks):
+        return []
+    spared = (note for note in record.notes if isinstance(note, SparedVolume))
+    return [
+        note
+        for note in spared
+        if note.workload in hit and (note.cause != "no claim" or not app.on_disks)
+    ]

@@ -1,0 +1,107 @@
+"""The faults of one member's disk, which real pods get only if the plan names them. Pure."""
+
+from collections.abc import Collection, Iterator, Sequence
+from random import Random
+from typing import Final
+
+from attrs import evolve
+
+from kube_actors import faults
+from kube_actors.api.storage import FUSE_PROVISIONER
+from kube_actors.chaos.plan.application import Application, name_of
+from kube_actors.chaos.plan.experiment import Experiment, is_wanted, jitter
+from kube_actors.chaos.plan.groups import Group
+from kube_actors.chaos.plan.plan import Plan
+from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, parse_selectors
+
+CORRUPTION: Final = "disk-corrupt"
+"""The only disk fault that needs no FUSE volume."""
+_DISK_FAULTS: Final = frozenset(
+    name
+    for name, spec in CATALOGUE.items()
+    if spec.group in ("disk", "io") and "pod" in spec.targets
+)
+DAMAGING: Final = _DISK_FAULTS - {"disk-slow", "io-delay"}
+"""The faults after which a member may refuse to start."""
+_FAULT_S: Final = 31.0
+"""Outlasts a timeout of 30 s."""
+_UNSYNCED_S: Final = 10.0
+"""For how long a member takes writes that it cannot sync, before its power is cut."""
+_POWER_CUT_S: Final = 5.0
+_DELAY_S: Final = 0.5
+
+
+def named_disk_faults(plan: Plan) -> set[str]:
+    """Return the disk faults of pods that the plan asks for. The group ``disk`` adds io-error."""
+    if plan.schedule is not None:
+        scheduled = (entry.fault for entry in plan.schedule.entries)
+        return {each.name for each in scheduled if each.name in _DISK_FAULTS and _hits_pods(each)}
+    wanted = [*plan.faults, "io-error"] if "disk" in plan.faults else plan.faults
+    return {name for name in _DISK_FAULTS if wanted and is_wanted(name, wanted)}
+
+
+def _hits_pods(fault: Fault) -> bool:
+    selectors = (each for side in getattr(fault, "targets", ()) for each in parse_selectors(side))
+    return any(each.members or each.pattern.startswith("pod/") for each in selectors)
+
+
+def disk_experiments(
+    plan: Plan, app: Application, groups: Sequence[Group], possible: Collection[str], random: Random
+) -> Iterator[Experiment]:
+    """Yield each named fault for the primary and the last member of each store of real pods."""
+    wanted = named_disk_faults(plan) if plan.real_time else set()
+    for store in _stores(app, groups) if wanted else ():
+        has_fuse = all(FUSE_PROVISIONER in app.provisioners[name] for name in store.workloads)
+        name = " and ".join(workload.rpartition("/")[2] for workload in store.workloads)
+        ranks = {f"the primary of {name}": 1, f"one member of {name}": len(store.members)}
+        for member, rank in ranks.items() if len(store.members) > 1 else [(name, 1)]:
+            for damage, entries in _damages(store.selector(rank), random):
+                fault = entries[0].fault.name
+                if fault in wanted and (fault in possible if fault == CORRUPTION else has_fuse):
+                    title = f"{damage} of {member}"
+                    yield Experiment(title, Schedule(entries), title=title)
+
+
+def _stores(app: Application, groups: Sequence[Group]) -> list[Group]:
+    """Return the smallest groups whose pods all have claims, and each other workload with one."""
+    stores = [group for group in groups if app.provisioners.keys() >= set(group.workloads)]
+    stores = [a for a in stores if not any(set(b.workloads) < set(a.workloads) for b in stores)]
+    grouped = {name for store in stores for name in store.workloads}
+    return stores + [
+        Group((name,), tuple(map(name_of, app.workloads[name].pods)))
+        for name in app.provisioners
+        if name not in grouped
+    ]
+
+
+def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
+    begin_s, for_s = jitter(0.5, random, 1), jitter(_FAULT_S, random)
+    failing_syncs = faults.IoError(member, methods=("fsync",))
+    # A later sync would save what the failed ones did not, so the fault ends while the node is off.
+    cut_s = round(begin_s + _UNSYNCED_S, 2)
+    power_cut = Entry(cut_s, faults.Kill(f"node of {member}"), _POWER_CUT_S)
+    unsynced = Entry(begin_s, failing_syncs, _UNSYNCED_S + _POWER_CUT_S / 2)
+    yield "failing syncs and a power cut", [unsynced, power_cut]
+    for title, fault in (
+        ("corrupted file", faults.DiskCorrupt(member)),
+        ("truncated file", faults.DiskCorrupt(member, truncate=True)),
+        ("full disk", faults.DiskFull(member)),
+        ("failing syncs", failing_syncs),
+        ("failing disk", faults.DiskFailure(member)),
+        ("read-only disk", faults.DiskReadOnly(member)),
+        ("slow disk", faults.DiskSlow(member, _DELAY_S)),
+        ("slow file operations", faults.IoDelay(member, _DELAY_S)),
+        ("garbled writes", faults.IoMistake(member, "random", methods=("write",))),
+        ("wrong file permissions", faults.IoAttributes(member, ("perm=0o400",))),
+    ):
+        yield title, [Entry(begin_s, fault, for_s if fault.spec.lasting else None)]
+
+
+def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float) -> list[Entry]:
+    """Return one of the experiments at a random time, so that a seed damages only one member."""
+    if not experiments:
+        return []
+    random = Random(f"{seed}/disks")
+    schedule = random.choice(experiments).schedule
+    delay_s = random.uniform(0, max(0.9 * duration_s - schedule.end_s, 0))
+    return [evolve(entry, at_s=round(entry.at_s + delay_s, 2)) for entry in schedule.entries]

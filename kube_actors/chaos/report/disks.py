@@ -1,0 +1,52 @@
+"""What faults did to files and to damaged members, and what that left unmeasured. Pure."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from kube_actors.chaos.judge import RunVerdict
+from kube_actors.chaos.record import Record
+from kube_actors.chaos.report.phrases import counted
+from kube_actors.faults import FileLoss
+from kube_actors.serialization import printable
+
+_LINES_MAX: Final = 3
+_KINDS: Final = {
+    "flipped bit": "a bit was flipped in byte {offset:,}",
+    "tail": "the last {size} were cut off, from byte {offset:,}",
+    "write": "unsynced writes were lost in {size}, from byte {offset:,}",
+    "creation": "its unsynced creation was undone",
+    "rename": "its unsynced rename was undone",
+    "truncation": "its unsynced truncation at byte {offset:,} was undone",
+    "removal": "its unsynced removal was undone",
+}
+"""The kinds of loss, of which the first are the most likely to explain a finding."""
+
+
+def ranked_losses(record: Record) -> list[FileLoss]:
+    """Return what a run's faults took away: damage first, and then the largest lost writes."""
+    losses = (loss for injection in record.injections for loss in injection.losses)
+    return sorted(losses, key=lambda loss: (list(_KINDS).index(loss.kind), -loss.length))
+
+
+def describe_loss(loss: FileLoss) -> str:
+    """Name the file, its pod and the bytes."""
+    what = _KINDS[loss.kind].format(offset=loss.offset, size=counted(loss.length, "byte"))
+    return f"{printable(loss.path)} of {loss.pod.rpartition('/')[2]}: {what}"
+
+
+def loss_lines(losses: list[FileLoss], count: int = _LINES_MAX) -> Iterator[str]:
+    """Yield a line for each of the first losses. The last line counts the rest."""
+    for number, loss in enumerate(losses[:count], 1):
+        rest = len(losses) - count if number == count else 0
+        more = f" (and {counted(rest, 'more change')} of files)" if rest > 0 else ""
+        yield f"file {describe_loss(loss)}{more}"
+
+
+def why_not_measured(verdict: RunVerdict) -> str:
+    """Say why a run shows nothing about the safety of the data; "" if it does."""
+    if verdict.is_unread:
+        return "without the damaged member, the data could not be read"
+    if not verdict.spared:
+        return ""
+    volume = f"the volume {verdict.spared[0].volume} of {verdict.spared[0].workload}"
+    return f"the power cut was only a restart, since {volume} kept its unsynced writes"

@@ -1,0 +1,39 @@
+"""Checks before the first run that the plan's power cuts and disk faults can be had."""
+
+from kube_actors.api.storage import FUSE_PROVISIONER
+from kube_actors.chaos.plan import CORRUPTION, Plan, is_wanted, named_disk_faults
+from kube_actors.chaos.record import NoDisks
+from kube_actors.chaos.report import describe_no_disks
+from kube_actors.chaos.run import disks_of
+from kube_actors.client import objects_of
+from kube_actors.host.features import FUSE
+
+
+def check_disks(plan: Plan) -> str:
+    """Return a warning about the faults that are left out, or "".
+
+    Raises:
+        ValueError: The plan names a disk fault that cannot reach its pods.
+    """
+    if CORRUPTION in plan.faults and not plan.real_time:
+        raise ValueError(f"--fault {CORRUPTION} needs real pods: add --skip-idle")
+    missing = sorted(named_disk_faults(plan) - {CORRUPTION})
+    # Without a claim, --fault means the disks of the cluster's own store.
+    has_claims = any(
+        obj["kind"] == "PersistentVolumeClaim" or "volumeClaimTemplates" in str(obj.get("spec"))
+        for obj in objects_of(plan.manifests)
+    )
+    if not (plan.real_time and has_claims and (missing or plan.checks_data)):
+        return ""
+    if (disks := disks_of(plan)) in (None, FUSE_PROVISIONER):
+        return ""
+    obstacle = disks if isinstance(disks, NoDisks) else None
+    if not (obstacle or missing):
+        return ""
+    why = describe_no_disks(obstacle) if obstacle else f"they need FUSE: {FUSE.obstacle()}"
+    if missing and "disk" not in plan.faults:
+        raise ValueError(f"{', '.join(missing)} cannot reach these pods; {why}")
+    wanted = [each.fault.name for each in plan.schedule.entries] if plan.schedule else plan.faults
+    if obstacle and plan.checks_data and is_wanted("kill", wanted):
+        missing.insert(0, "power cuts (a node's kill is only a restart)")
+    return f"left out: {', '.join(missing)}; {why}" if missing else ""

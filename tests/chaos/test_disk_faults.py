@@ -1,0 +1,204 @@
+"""Which volumes and disk faults real pods get, and what a run then says, without processes."""
+
+from functools import cache
+
+import pytest
+from attrs import evolve
+
+from kube_actors import NodeSpec, chaos, faults
+from kube_actors.api.storage import DISK_PROVISIONER, FUSE_PROVISIONER, LOCAL_PROVISIONER
+from kube_actors.chaos.judge import is_damaged, judge_run
+from kube_actors.chaos.plan import Group, combination, sweep
+from kube_actors.chaos.record import NoDisks, RefusedStart, SparedVolume
+from kube_actors.chaos.run.damage import Damage
+from kube_actors.chaos.run.real_pods import choose_disks
+from kube_actors.chaos.search.seeds import conclude
+from kube_actors.host.features import FUSE, NAMESPACES, Lack
+from kube_actors.node import runtimes
+from tests.chaos.judge.records import POD, REQUESTS, injected, reads, record, refused
+from tests.chaos.test_verdict import CLAIM, app
+
+MOUNT = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+MANIFESTS = [*app("web"), *app("db", 3, "StatefulSet", MOUNT, volumeClaimTemplates=[CLAIM])]
+DB, WEB = "statefulset/default/db", "deployment/default/web"
+GROUP = Group((DB,), tuple(f"pod/default/db-{number}" for number in range(3)))
+NODES = [NodeSpec("process", "node-1")]
+PLAN = chaos.Plan(MANIFESTS, real_time=True, skip_idle=True, cluster={"nodes": NODES})
+CHECKED = evolve(PLAN, requests=REQUESTS)
+NO_FUSE = NoDisks("machine", "FUSE: there is no /dev/fuse (to mend it: sudo modprobe fuse)")
+
+
+@cache
+def baseline():
+    return chaos.run_once(chaos.Plan(MANIFESTS, masters=1, schedule=faults.Schedule()), 0).record
+
+
+def application(provisioner=FUSE_PROVISIONER):
+    return evolve(baseline().application, provisioners={DB: (provisioner,)})
+
+
+def scheduled(fault):
+    return evolve(PLAN, schedule=faults.Schedule([faults.Entry(1, fault)]))
+
+
+@pytest.fixture
+def machine(monkeypatch):
+    def pretend(features):
+        lack = None if "fuse" in features else Lack("there is no /dev/fuse", "sudo modprobe fuse")
+        monkeypatch.setattr(FUSE, "lack", lambda: lack)
+        monkeypatch.setattr(NAMESPACES, "lack", lambda: None)
+        monkeypatch.setattr(runtimes, "disks_unavailable", lambda: "loop" not in features)
+
+    return pretend
+
+
+@pytest.mark.parametrize(
+    ("features", "plan", "expected"),
+    [
+        ("loop fuse", PLAN, DISK_PROVISIONER),
+        ("loop fuse", CHECKED, DISK_PROVISIONER),
+        ("loop fuse", evolve(PLAN, faults=["io"]), FUSE_PROVISIONER),
+        ("loop fuse", scheduled(faults.DiskFull("pod[app=db]")), FUSE_PROVISIONER),
+        ("loop fuse", scheduled(faults.DiskFull("store/1")), DISK_PROVISIONER),
+        ("loop fuse", evolve(CHECKED, skip_idle=False), NoDisks("real time")),
+        ("loop fuse", evolve(PLAN, skip_idle=False, faults=["disk-full"]), FUSE_PROVISIONER),
+        ("loop", evolve(PLAN, faults=["disk"]), DISK_PROVISIONER),
+        ("fuse", PLAN, NoDisks("no check")),
+        ("fuse", CHECKED, FUSE_PROVISIONER),
+        ("", CHECKED, NO_FUSE),
+    ],
+)
+def test_only_a_campaign_that_needs_fuse_gets_it(features, plan, expected, machine):
+    machine(features)
+    assert choose_disks(plan, NODES) == expected
+
+
+@pytest.mark.linux("real pods")
+def test_missing_faults_are_named_before_the_first_run_with_the_remedy(machine):
+    machine("")
+    assert chaos.check_disks(PLAN) == ""
+    warning = chaos.check_disks(CHECKED)
+    assert warning.startswith("left out: power cuts")
+    assert "sudo modprobe fuse" in warning
+    machine("loop")
+    assert chaos.check_disks(CHECKED) == ""
+    assert "left out: disk-failure, disk-full" in chaos.check_disks(evolve(PLAN, faults=["disk"]))
+    for plan in (evolve(PLAN, faults=["io-error"]), scheduled(faults.IoError("pod/db-0"))):
+        with pytest.raises(ValueError, match=r"io-error cannot reach .* sudo modprobe fuse"):
+            chaos.check_disks(plan)
+
+
+def titles(wanted, provisioner=FUSE_PROVISIONER):
+    plan = evolve(CHECKED, faults=wanted)
+    found = sweep(plan, application(provisioner), (), {"disk-corrupt"}, 0, [GROUP])
+    return [e.title for e in found if e.schedule.entries[0].fault.spec.group in ("disk", "io")]
+
+
+def test_the_sweep_damages_a_disk_only_on_request():
+    assert titles([]) == []
+    assert titles(["io-error"]) == [
+        f"failing syncs{cut} of {member} of db"
+        for member in ("the primary", "one member")
+        for cut in (" and a power cut", "")
+    ]
+    assert {*titles(["io-error", "disk-full", "disk-corrupt"])} < {*titles(["disk"])}
+    assert titles(["disk"], LOCAL_PROVISIONER) == titles(["disk-corrupt"]) != []
+
+
+@pytest.mark.parametrize("wanted", [["io"], ["disk", "pod-kill"]])
+def test_a_seed_damages_exactly_one_member(wanted):
+    for seed in range(30):
+        plan = evolve(CHECKED, faults=wanted)
+        entries = combination(plan, seed, application(), 1, (), {"disk-corrupt"}, [GROUP]).entries
+        of_disks = [e for e in entries if e.fault.spec.group in ("disk", "io")]
+        assert sum("member" in str(entry.fault) for entry in of_disks) == 1
+        assert "pod-kill" in wanted or len(entries) <= 2
+
+
+def test_an_application_starts_anew_after_damage_even_if_it_recovered():
+    found = evolve(refused(3, ["ab"] * 3), refused_starts=())
+    assert is_damaged(found, judge_run(CHECKED, found))
+    slowed = evolve(found, injections=(injected(faults.DiskSlow(POD, 1)),))
+    assert not is_damaged(slowed, judge_run(CHECKED, slowed))
+
+
+def test_only_starts_that_fail_after_the_faults_on_the_damaged_claim_are_a_refusal():
+    def pods(restarts, name="db-a", claim="data"):
+        status = {"name": "main", "restartCount": restarts, "state": {"waiting": {}}}
+        pod = {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": name, "namespace": "n", "uid": name},
+            "spec": {"volumes": [{"persistentVolumeClaim": {"claimName": claim}}]},
+            "status": {"containerStatuses": [status]},
+        }
+        return {"pods": [pod]}
+
+    damage = Damage()
+    damage.add(["pod/n/db-a"], pods(0))
+    damage.end_faults(pods(3))
+    assert [*damage.unready(pods(4)).values(), *damage.unready(pods(5)).values()] == [False, True]
+    assert damage.unready(pods(2, "db-b")) == {
+        RefusedStart("pod/n/db-b", "pod/n/db-b", "pod/n/db-a"): True
+    }
+    assert damage.unready(pods(9, "db-b", "other")) == {}
+
+
+def printed(plan, found):
+    result = conclude(plan, evolve(found, group="fault", title="fault"))
+    return result, chaos.RunLog().lines(result, "")
+
+
+def test_data_that_could_not_be_read_does_not_count_as_checked():
+    result, lines = printed(CHECKED, refused(1, ["!"] * 5))
+    assert lines[0] == "fault: not measured"
+    assert f"  {POD} refused to start on its damaged disk" in lines
+    assert result.evidence.checked.isdisjoint({"acknowledged writes", "recovery"})
+    assert chaos.headline([result], []) == (
+        "the loss of data was not measured in 1 run; there was no Service or pod to measure",
+        False,
+    )
+
+
+@pytest.mark.parametrize(("survivor", "outcome"), [("ab", "passed"), ("a", "FAILED")])
+def test_the_survivor_of_a_pair_is_still_judged(survivor, outcome):
+    result, lines = printed(CHECKED, refused(2, [f"! ! {survivor}"] * 5))
+    assert lines[0] == f"fault: {outcome}"
+    assert "acknowledged writes" in result.evidence.checked
+
+
+@pytest.mark.parametrize(
+    ("provisioner", "spared", "outcome"),
+    [
+        (LOCAL_PROVISIONER, SparedVolume(DB, "data", NO_FUSE), "not measured"),
+        (LOCAL_PROVISIONER, SparedVolume(DB, "data", "no claim"), "not measured"),
+        (FUSE_PROVISIONER, SparedVolume(WEB, "tmp", "no claim"), "recovered"),
+    ],
+)
+def test_a_power_cut_that_could_lose_nothing_is_not_measured(provisioner, spared, outcome):
+    found = record(
+        application=application(provisioner),
+        pods=baseline().pods,
+        injections=(injected(faults.Kill(list(application().zones))),),
+        notes=(spared,),
+        writes=reads(*["ab"] * 3),
+    )
+    assert printed(CHECKED, found)[1][0] == f"fault: {outcome}"
+    assert printed(PLAN, found)[1][0] == "fault: recovered"
+
+
+def test_a_finding_names_the_largest_losses_and_keeps_file_names_as_text(tmp_path):
+    losses = [faults.FileLoss(POD, f"/data/{n}", "write", 0, n) for n in range(1, 9)]
+    losses += [faults.FileLoss(POD, "/data/<b>\n{x}", "write", 4096, 2000)]
+    cut = injected(faults.Kill("node/a"), losses=tuple(losses))
+    result, lines = printed(CHECKED, record(injections=(cut,), writes=reads(*["a"] * 5)))
+    first, _, last = [line for line in lines if line.startswith("file ")]
+    assert first == (
+        "file /data/<b>\\n{x} of web-0: unsynced writes were lost in 2,000 bytes, from byte 4,096"
+    )
+    assert last.endswith("in 7 bytes, from byte 0 (and 6 more changes of files)")
+    assert first in chaos.finding_of(result, "").details
+    page = chaos.write_report([result], {}, tmp_path).read_text("utf-8")
+    assert "/data/&lt;b&gt;" in page
+    assert "/data/<b>" not in page
+    assert "/data/1 of web-0" in page
