@@ -1,15 +1,23 @@
-"""On skipped time, the kill of a node loses the recent unsynced writes of an ordinary claim."""
+"""Real pods lose unsynced writes in a power cut, and one member's disk can be damaged."""
 
 import json
+import os
+import shlex
 import subprocess
+import sys
+import tempfile
+from pathlib import Path
 
 import pytest
 
+from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
 from tests.fork_server import offline_module
+from tests.ordinary_user import as_user
+from tests.programs import ETCD
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
 
 SERVER = """
 import http.server, os, sys
@@ -17,8 +25,12 @@ import http.server, os, sys
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         log.write(self.path.encode())
-        if sys.argv[1] == "fsync":
-            os.fsync(log.fileno())
+        try:
+            if sys.argv[1] != "buffered":
+                os.fsync(log.fileno())
+        except OSError:
+            if sys.argv[1] != "careless":
+                raise
         self.do_GET()
 
     def do_GET(self):
@@ -34,37 +46,123 @@ assert open("/data/config").read() == "old enough to be on disk"
 log = open("/data/log", "ab", buffering=0)
 http.server.HTTPServer(("", 80), Handler).serve_forever(60)
 """
-FILES = {
-    "requests": {
-        "write": {"url": "http://web/$VALUE"},
-        "read": {"url": "http://web/"},
-        "settle": 5,
-        "watch": 5,
-    },
-    "schedule": {
-        "format": 1,
-        "faults": [{"at_s": 2, "for_s": 2, "fault": "kill", "targets": ["node/node-1"]}],
-    },
+REQUESTS = {
+    "write": {"url": "http://web/$VALUE"},
+    "read": {"url": "http://web/"},
+    "settle": 5,
+    "watch": 5,
 }
+SYSTEMS = Path(__file__).with_name("histories") / "systems"
+POWER_CUT = {"at_s": 2, "for_s": 2, "fault": "kill", "targets": ["node/node-1"]}
+CHAOS = "chaos run --skip-idle --masters=1 --repeats=0 --json"
+OWN_DEVICE = """
+mount -t tmpfs none /run && mknod -m $0 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse &&
+exec "$@"
+"""
+"""Gives /dev/fuse the mode ``$0`` in one mount namespace."""
 
 
-@pytest.mark.parametrize(("mode", "findings"), [("fsync", []), ("buffered", ["lost-writes"])])
-def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, tmp_path):
-    if lacking := disks_unavailable():
-        pytest.skip(f"it needs {lacking}")
+@pytest.fixture
+def home():
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
+        yield Path(directory)
+
+
+def program(home, fuse_mode=""):
+    """Return the command, for an ordinary user if that user's mode of /dev/fuse is given."""
+    if lack := FUSE.lack():
+        pytest.skip(f"it needs FUSE: {lack}")
+    if not fuse_mode:
+        return offline_module("kube_actors")
+    if os.geteuid():
+        pytest.skip("only root can become another user")
+    device = ["unshare", "--mount", "sh", "-c", OWN_DEVICE, fuse_mode]
+    return [*device, *as_user(home), sys.executable, "-m", "kube_actors"]
+
+
+def run(command, home, words, **files):
+    """Return the JSON and the terminal's text of a command, which gets each file as an option."""
+    for name, value in files.items():
+        (home / name).write_text(json.dumps(value), encoding="utf-8")
+    command = [*command, *shlex.split(words), *(f"--{name}={name}" for name in files)]
+    env = os.environ | {"PYTHONDONTWRITEBYTECODE": "1", "TMPDIR": str(home)}
+    done = subprocess.run(command, cwd=home, env=env, capture_output=True, text=True, check=False)
+    assert done.returncode in (0, 1), done.stderr
+    result = json.loads(done.stdout)
+    assert done.returncode == bool(result["findings"])
+    return result, done.stderr
+
+
+def run_server(command, home, mode, *faults, words=""):
     container = PROBE | {
         "image": "python",
         "command": ["python3", "-c", SERVER, mode],
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
     }
     items = app("web", 1, "StatefulSet", container, volumeClaimTemplates=[CLAIM])
-    words = ["chaos", "run", "--skip-idle", "--masters=1", "--nodes=1", "--repeats=0", "--json"]
-    manifests = {"apiVersion": "v1", "kind": "List", "items": items}
-    for name, value in (FILES | {"filename": manifests}).items():
-        (tmp_path / name).write_text(json.dumps(value), encoding="utf-8")
-        words.append(f"--{name}={tmp_path / name}")
-    command = [*offline_module("kube_actors"), *words]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == len(findings), done.stderr
-    assert [found["property"] for found in json.loads(done.stdout)["findings"]] == findings
-    assert "loses no unsynced write" not in done.stderr
+    files = {"filename": {"apiVersion": "v1", "kind": "List", "items": items}}
+    if faults:
+        files["schedule"] = {"format": 1, "faults": faults}
+    return run(command, home, f"{CHAOS} --nodes=1 {words}", requests=REQUESTS, **files)
+
+
+def failures(result):
+    return [found["property"] for found in result["findings"]]
+
+
+@pytest.mark.parametrize("volume", ["ext4", "FUSE"])
+@pytest.mark.parametrize(("mode", "findings"), [("fsync", []), ("buffered", ["lost-writes"])])
+def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, volume, home):
+    if volume == "ext4" and (lacking := disks_unavailable()):
+        pytest.skip(f"it needs {lacking}")
+    command = offline_module("kube_actors") if volume == "ext4" else program(home, "666")
+    result, text = run_server(command, home, mode, POWER_CUT)
+    assert failures(result) == findings
+    assert "loses no unsynced write" not in text
+    assert ("--fault disk --sweep-only" in text) == (not findings)
+    if findings and volume == "FUSE":
+        assert "file /data/log of web-0: unsynced writes were lost" in text
+        assert [loss["path"] for loss in result["file_losses"]["seed 0"]] == ["/data/log"]
+
+
+def test_without_fuse_a_power_cut_is_left_out_and_not_measured(home):
+    result, text = run_server(program(home, "600"), home, "buffered", POWER_CUT)
+    assert "sudo chmod 666 /dev/fuse" in text.partition("seed 0: ")[0]
+    assert "only a restart" in result["unmeasured_runs"]["seed 0"]
+
+
+@pytest.mark.parametrize("mode", ["fsync", "careless"])
+def test_the_sweep_exposes_a_server_that_ignores_failed_syncs(mode, home):
+    result, text = run_server(program(home), home, mode, words="--fault io-error --sweep-only")
+    assert "failing syncs of web: recovered" in text
+    assert failures(result) == (["lost-writes"] if mode == "careless" else [])
+    assert len(result["file_losses"]) == len(failures(result))
+
+
+def corruption(target, path):
+    return {"at_s": 2, "fault": "disk-corrupt", "targets": [target], "path": path, "truncate": True}
+
+
+def test_a_single_pod_may_refuse_to_start_but_not_serve_a_truncated_file(home):
+    result, text = run_server(program(home), home, "fsync", corruption("pod/web-0", "*/config"))
+    assert failures(result) == []
+    assert "web-0 refused to start on its damaged disk" in text
+    assert "acknowledged writes" not in result["checked"]
+    result, text = run_server(program(home), home, "fsync", corruption("pod/web-0", "*/log"))
+    assert failures(result) == ["lost-writes"]
+    assert "file /data/log of web-0: the last " in text
+
+
+@pytest.mark.system("etcd")
+def test_etcd_keeps_its_data_while_a_corrupted_member_refuses_to_start(home):
+    fault = corruption("member 1 of statefulset/etcd", "*/snap/db")
+    result, text = run(
+        program(home),
+        home,
+        f"{CHAOS} -f {SYSTEMS}/etcd.yaml --client {SYSTEMS}/etcd_client.py",
+        images={"etcd": {"entrypoint": [ETCD]}},
+        schedule={"format": 1, "faults": [fault]},
+    )
+    assert failures(result) == []
+    assert "damaged-member" in str(result["exemptions"]), text
+    assert "consistency (register)" in result["checked"]

@@ -6,13 +6,18 @@ from kube_actors.campaign import Exempted
 from kube_actors.chaos.judge.causes import victims
 from kube_actors.chaos.judge.exemptions import DAMAGED_MEMBER
 from kube_actors.chaos.judge.findings import RunFinding
-from kube_actors.chaos.plan import DAMAGING, Plan
+from kube_actors.chaos.plan import CORRUPTION, DAMAGING, Plan
 from kube_actors.chaos.record import NotReady, Record, SparedVolume, Stop
 
 
 def damaged_pods(record: Record) -> set[str]:
     """Return the real pods whose disk a fault of the run has damaged."""
-    hits = (hit for hit in record.hits if record.real_nodes and hit.fault.name in DAMAGING)
+    hits = (
+        each.hit
+        for each in record.injections
+        if record.real_nodes and each.hit.fault.name in DAMAGING
+        if each.losses or each.hit.fault.name != CORRUPTION
+    )
     return {target for hit in hits for target in hit.targets if target.startswith("pod/")}
 
 

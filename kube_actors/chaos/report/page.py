@@ -120,8 +120,7 @@ def write_report(
         details = [*(found.lines() if found else ()), *about_run, *image_warnings(result)]
         cases.append(junit.Case(run_title(result), found.text if found else None, details=details))
         if found or index < _DETAILED_MAX or result.name in cited:
-            outcome = "not measured" if result.group and result.not_measured else "passed"
-            title = f"{run_title(result)}: {'failed' if found else outcome}"
+            title = f"{run_title(result)}: {_outcome(result)}"
             title += f"; down: {', '.join(down[:3])}" if (down := outages(result)) else ""
             anchor = anchors[result.name]
             parts = [found or "", *about_run, *history_blocks(result, histories[result.name])]
@@ -142,6 +141,12 @@ def write_report(
     if patches:
         write_remedies(directory / "remedies.yaml", patches)
     return page
+
+
+def _outcome(result: Result) -> str:
+    if result.violation:
+        return "failed"
+    return "not measured" if result.group and result.not_measured else "passed"
 
 
 def _write_run_files(results: Sequence[Result], directory: Path) -> dict[str, str]:

@@ -104,7 +104,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         violations.append(Violation("set-up", set_up_error, record.end_s))
     evidence = deepcopy(record.totals)
     evidence.checked.update(verdict.checked)
-    app = record.application
+    app, silences = record.application, record.silences.items()
     started = app if app.workloads else Application.of(record.objects)  # Its start may have failed.
     return Result(
         record.seed,
@@ -134,11 +134,7 @@ def result_of(plan: Plan, record: Record, verdict: RunVerdict) -> Result:
         evidence=evidence,
         real_pod_faults=record.real_pod_faults,
         writes=verdict.writes,
-        unmeasured={
-            name: _silence(silence)
-            for name, silence in record.silences.items()
-            if not silence.answering
-        },
+        unmeasured={name: _silence(silence) for name, silence in silences if not silence.answering},
         set_up_error=set_up_error,
         event_lines=event_lines(record.objects.get("events", ()), record.epoch_s),
         signals=signals_of(record),

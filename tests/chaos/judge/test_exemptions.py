@@ -82,6 +82,12 @@ CASES = [
     ),
     (
         "damaged-member",
+        (REAL, refused(3, RIGHT)),
+        (REAL, refused(3, RIGHT, faults.DiskCorrupt(POD, path="/no/such/file"))),
+        "recovery",
+    ),
+    (
+        "damaged-member",
         (REAL, refused(1, ["!"] * 5)),
         (REAL, refused(3, ["!"] * 5)),
         "unchecked-writes",
