@@ -25,6 +25,13 @@ def as_user(home, *, has_subordinate_ids=True, is_offline=True, ranges="700000:6
     return ["unshare", *_OFFLINE, *shell, *script]
 
 
+def with_fuse_mode(mode):
+    """Return the words that give /dev/fuse this mode in a command's own mount namespace."""
+    script = "mount -t tmpfs none /run && mknod -m $0 /run/fuse c 10 229"
+    script += ' && mount --bind /run/fuse /dev/fuse && exec "$@"'
+    return ["unshare", "--mount", "sh", "-c", script, mode]
+
+
 def _mount(*arguments):
     subprocess.run(["mount", *map(str, arguments)], check=True, close_fds=False)
 

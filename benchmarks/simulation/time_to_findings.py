@@ -1,13 +1,14 @@
 """CPU time until the default ``chaos run`` has printed the three bugs of examples/orders.
 
-    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY | --images]
+    python -m benchmarks.simulation.time_to_findings [--against DIRECTORY | --images | --disks]
 
 The time is that of the command and of all its processes, pods and tracer included. A bug counts as
 printed with the first finding that only it explains: writes that are lost when PostgreSQL alone is
 hit, writes that are lost when the worker alone is hit, and writes that are applied twice.
 With --against, another checkout makes its default campaign at the same time, so that both meet the
 same load. With --images, the crashes are tried with the example's real images, which must be built,
-beside its catalogue. It exits with 1 if a bug is not found.
+beside its catalogue. With --disks, which needs root, the fixed application's campaign runs on FUSE
+volumes and on loop devices at the same time. It exits with 1 if a bug is not found.
 """
 
 import argparse
@@ -17,14 +18,17 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from benchmarks.harness.report import Row, publish
 from kube_actors.host import skipping_obstacle
+from kube_actors.host.features import FUSE, LOOP_DEVICES
 
 ROOT = Path(__file__).parents[2]
 COMMAND = "chaos run -f deploy/ --requests requests.yaml"
 CATALOGUE, IMAGES = "--images=images.yaml", "--runtime=oci"
+FIXED = "--images=images-fixed.yaml"
 CRASHES = ["--sweep-only", "--fault=container-exit", "--repeats=0"]
 SMOKE_FLAGS = [
     CATALOGUE,
@@ -45,6 +49,10 @@ import ctypes, runpy
 ctypes.CDLL(None).prctl(36, 1)
 runpy.run_module("kube_actors", run_name="__main__")
 """
+WITHOUT_LOOP_DEVICES = """
+from kube_actors.host.features import LOOP_DEVICES, Lack
+LOOP_DEVICES.lack = lambda: Lack("the benchmark hides them", "")
+"""
 
 
 def tree_cpu_s(root: int) -> float:
@@ -61,11 +69,11 @@ def tree_cpu_s(root: int) -> float:
     return sum(ticks.get(pid, 0) for pid in tree) / os.sysconf("SC_CLK_TCK")
 
 
-def campaign(checkout: Path, flags: list[str]) -> dict[str, float]:
+def campaign(checkout: Path, flags: list[str], prelude: str = "") -> dict[str, float]:
     """Return the CPU seconds at which each bug was printed, and those of the whole command."""
     found: dict[str, float] = {}
     with subprocess.Popen(
-        [sys.executable, "-c", AS_SUBREAPER, *COMMAND.split(), *flags],
+        [sys.executable, "-c", prelude + AS_SUBREAPER, *COMMAND.split(), *flags],
         cwd=checkout / "examples" / "orders",
         env=os.environ | {"PYTHONPATH": str(checkout), "PYTHONUNBUFFERED": "1"},
         stdout=subprocess.PIPE,
@@ -100,10 +108,28 @@ def compare_images() -> list[Row]:
     ]
 
 
+def compare_disks() -> list[Row]:
+    """Return the CPU time of the same campaign on FUSE volumes, and on loop devices."""
+    if obstacle := LOOP_DEVICES.obstacle() or FUSE.obstacle():
+        sys.exit(obstacle)
+    with ThreadPoolExecutor() as pool:
+        both = pool.map(partial(campaign, ROOT, [FIXED, "--seed=0"]), (WITHOUT_LOOP_DEVICES, ""))
+        fuse, ext4 = both
+    if fuse.keys() & BUGS.keys():
+        sys.exit("the fixed application failed on FUSE")
+    fuse_s, ext4_s = fuse["whole campaign"], ext4["whole campaign"]
+    return [
+        Row("on FUSE", fuse_s, "CPU s"),
+        Row("on loop devices", ext4_s, "CPU s"),
+        Row("ratio", fuse_s / ext4_s, "×"),
+    ]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--against", type=Path, metavar="DIRECTORY")
     parser.add_argument("--images", action="store_true")
+    parser.add_argument("--disks", action="store_true")
     parser.add_argument("--smoke", action="store_true", help="only the first fault")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
@@ -115,6 +141,9 @@ def main() -> None:
         return
     if given.images:
         publish("simulation_time_to_findings", "crashes", compare_images(), as_json=given.json)
+        return
+    if given.disks:
+        publish("simulation_time_to_findings", "disks", compare_disks(), as_json=given.json)
         return
     checkouts = [ROOT, *([given.against.absolute()] if given.against else [])]
     with ThreadPoolExecutor() as pool:

@@ -14,7 +14,7 @@ from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
 from tests.fork_server import offline_module
-from tests.ordinary_user import as_user
+from tests.ordinary_user import as_user, with_fuse_mode
 from tests.programs import ETCD
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
@@ -55,11 +55,6 @@ REQUESTS = {
 SYSTEMS = Path(__file__).with_name("histories") / "systems"
 POWER_CUT = {"at_s": 2, "for_s": 2, "fault": "kill", "targets": ["node/node-1"]}
 CHAOS = "chaos run --skip-idle --masters=1 --repeats=0 --json"
-OWN_DEVICE = """
-mount -t tmpfs none /run && mknod -m $0 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse &&
-exec "$@"
-"""
-"""Gives /dev/fuse the mode ``$0`` in one mount namespace."""
 
 
 @pytest.fixture
@@ -76,8 +71,7 @@ def program(home, fuse_mode=""):
         return offline_module("kube_actors")
     if os.geteuid():
         pytest.skip("only root can become another user")
-    device = ["unshare", "--mount", "sh", "-c", OWN_DEVICE, fuse_mode]
-    return [*device, *as_user(home), sys.executable, "-m", "kube_actors"]
+    return [*with_fuse_mode(fuse_mode), *as_user(home), sys.executable, "-m", "kube_actors"]
 
 
 def run(command, home, words, **files):

@@ -33,10 +33,10 @@ def volume_obstacle(fault: Fault, pod: Object, machines: Mapping[str, Machine]) 
         DISK_PROVISIONER in provisioners and disks_unavailable()
     ):
         return ""
-    return (
-        "it is a real pod, and has no volume that is served through FUSE; give it a claim of a "
-        f"StorageClass with the provisioner {FUSE_PROVISIONER}"
-    )
+    problem = "it is a real pod, and has no volume that is served through FUSE"
+    if DISK_PROVISIONER in provisioners:
+        problem += f", because {DISK_PROVISIONER} gives ext4 to root"
+    return f"{problem}; give it a claim of a StorageClass with the provisioner {FUSE_PROVISIONER}"
 
 
 def _provisioners(pod: Object, machines: Mapping[str, Machine]) -> set[str]:
