@@ -2,6 +2,8 @@
 
 import json
 import os
+import platform
+import re
 import shlex
 import subprocess
 import sys
@@ -52,6 +54,7 @@ REQUESTS = {
     "settle": 5,
     "watch": 5,
 }
+HAS_CACHESTAT = [*map(int, re.findall(r"\d+", platform.release())[:2])] >= [6, 5]
 SYSTEMS = Path(__file__).with_name("histories") / "systems"
 POWER_CUT = {"at_s": 2, "for_s": 2, "fault": "kill", "targets": ["node/node-1"]}
 CHAOS = "chaos run --skip-idle --masters=1 --repeats=0 --json"
@@ -114,7 +117,7 @@ def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, volume, home)
     assert failures(result) == findings
     assert "loses no unsynced write" not in text
     assert ("--fault disk --sweep-only" in text) == (not findings)
-    if findings and volume == "FUSE":
+    if findings and (volume == "FUSE" or HAS_CACHESTAT):
         assert "file /data/log of web-0: unsynced writes were lost" in text
         assert [loss["path"] for loss in result["file_losses"]["seed 0"]] == ["/data/log"]
 

@@ -64,7 +64,7 @@ class HaltsProcesses(Protocol):
     def cut_power(self, *, is_orderly: bool, seed: str = "") -> "list[FileLoss]":
         """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost.
 
-        ``seed`` decides what FUSE volumes lose, which is returned.
+        ``seed`` decides what FUSE volumes lose. Returns the losses.
         """
 
 

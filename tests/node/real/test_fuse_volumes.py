@@ -83,6 +83,8 @@ def test_deleted_pod_loses_nothing_and_its_server_ends(site: Site):
     site.cluster.run(site.client.delete, "pods", "db", site.namespace, grace_period_s=0)
     site.comes(partial(servers, site), 0)
     assert site.says("cat /data/a", MOUNT, VOLUME) == "unsynced"
+    touch = "cd /data; touch -t 200001010000 a; touch a; find a -mmin -9"
+    assert site.says(touch, MOUNT, VOLUME) == "a"
 
 
 def test_volume_fills_up_and_a_removal_frees_its_space(site: Site):

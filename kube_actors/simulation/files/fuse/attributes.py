@@ -3,7 +3,6 @@
 import errno
 import os
 import stat
-import time
 from collections.abc import Mapping
 from typing import Final
 
@@ -54,9 +53,9 @@ class Attributes:
         if valid & (protocol.SET_ATIME | protocol.SET_MTIME):
             accessed_ns, modified_ns = status.st_atime_ns, status.st_mtime_ns
             if valid & protocol.SET_ATIME:
-                accessed_ns = _time_ns(atime_s, atime_ns, valid & protocol.SET_ATIME_NOW)
+                accessed_ns = atime_s * 10**9 + atime_ns
             if valid & protocol.SET_MTIME:
-                modified_ns = _time_ns(mtime_s, mtime_ns, valid & protocol.SET_MTIME_NOW)
+                modified_ns = mtime_s * 10**9 + mtime_ns
             os.utime(target, ns=(accessed_ns, modified_ns), follow_symlinks=follows)
         node.has_new_data = True
         return self.getattr(node, request)
@@ -85,10 +84,6 @@ class Attributes:
         name = _extended(request.names(0)[0], errno.ENODATA)
         os.removexattr(node.target, name, follow_symlinks=bool(node.opens))
         return b""
-
-
-def _time_ns(seconds: int, fraction_ns: int, is_now: int) -> int:
-    return time.time_ns() if is_now else seconds * 10**9 + fraction_ns
 
 
 def _extended(name: str, error: int) -> str:

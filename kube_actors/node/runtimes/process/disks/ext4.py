@@ -19,6 +19,7 @@ import anyio
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.host import close_descriptor, close_on_fork, run_child
 from kube_actors.host.features import LOOP_DEVICES, find_program, open_loop_device
+from kube_actors.node.runtimes.process.disks.files import unsynced_ranges
 from kube_actors.node.runtimes.process.sandbox import Launcher
 from kube_actors.serialization import make_private_directory, remove_tree
 from kube_actors.simulation.files import Undone
@@ -79,10 +80,12 @@ class Ext4Volume:
         return Path(self._launcher.path_inside(self._place))
 
     def cut_power(self, seed: str) -> list[Undone]:
-        """Discard all that has not reached the disk. The kernel does not say what that is."""
+        """Discard all that has not reached the disk, and return the pages that it loses."""
+        lost: list[Undone] = []
         with suppress(OSError), self._root() as root:
+            lost += unsynced_ranges(self.stored_files())
             fcntl.ioctl(root, _SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
-        return []
+        return lost
 
     @contextmanager
     def _root(self) -> Iterator[int]:

@@ -1,8 +1,7 @@
 """The claims of one node: which file system each gets, who uses it, and what faults do to it."""
 
 import os
-import stat
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
@@ -17,6 +16,7 @@ from kube_actors.faults import DiskCorrupt, FileLoss
 from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes.capabilities import VolumeFaults
 from kube_actors.node.runtimes.process.disks import ext4
+from kube_actors.node.runtimes.process.disks.files import regular_files
 from kube_actors.node.runtimes.process.disks.fuse import FuseVolume
 from kube_actors.node.runtimes.process.disks.users import VolumeUser, loss_of
 from kube_actors.node.runtimes.process.sandbox import Isolation
@@ -117,10 +117,7 @@ class DiskVolumes:
                 volume.follow(faults)
 
     def cut_power(self, seed: str) -> list[FileLoss]:
-        """Discard what has not reached the disks; each further access fails.
-
-        Returns the losses of the FUSE volumes.
-        """
+        """Discard and return what has not reached the disks; each further access fails."""
         losses = [
             loss_of(undone, self._users[place])
             for number, (place, volume) in enumerate(self._attached.items())
@@ -166,7 +163,7 @@ def _damage(roots: Mapping[Path, Path], corruption: _Corruption) -> FileLoss | N
     """Damage one matching file below ``roots``, which has each volume's files. Raises OSError."""
     pattern, candidates = corruption.fault.path.replace("/**/", "/*"), {}
     for place, root in roots.items():
-        for file in _regular_files(root):
+        for file in regular_files(root):
             path = str(file).removeprefix(str(root))
             for user in corruption.users[place]:
                 if fnmatchcase(user.sees(path) or "", pattern) and user.sees(path):
@@ -176,10 +173,3 @@ def _damage(roots: Mapping[Path, Path], corruption: _Corruption) -> FileLoss | N
         return None
     path, user = candidates[Path(undone.path)]
     return loss_of(undone._replace(path=path), [user])
-
-
-def _regular_files(root: Path) -> Iterator[Path]:
-    for directory, _, names in os.walk(root):
-        for file in (Path(directory, name) for name in names):
-            if stat.S_ISREG(file.lstat().st_mode) and os.access(file, os.R_OK | os.W_OK):
-                yield file
