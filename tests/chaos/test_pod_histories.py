@@ -2,11 +2,11 @@
 
 import json
 import subprocess
-import sys
 
 import pytest
 
 from kube_actors.node.images import ImageStore, load
+from tests.fork_server import offline_module
 from tests.node.real.archives import busybox, layout, saved
 
 CLIENT = """
@@ -39,7 +39,7 @@ def test_histories_of_two_pods_are_judged_across_restarts(result, exit_code, tmp
         "-f app.yaml --runtime oci --model register --schedule fault.json --masters 1 --nodes 1 "
         "--jobs 1 --repeats 0 --no-remedies --no-shrink"
     )
-    command = [sys.executable, "-m", "kube_actors", "chaos", "run", *options.split()]
+    command = [*offline_module("kube_actors"), "chaos", "run", *options.split()]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=200)
     assert done.returncode == exit_code, done.stdout + done.stderr
     assert "checked: linearizability (register)" in done.stdout

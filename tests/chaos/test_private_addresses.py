@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.namespaces import offline
+from tests.fork_server import offline_module
 from tests.ordinary_user import as_user
 
 ALERTMANAGER = """
@@ -92,8 +92,10 @@ def chaos_run(manifests, *, is_root=True):
         (home / "app.yaml").write_text(manifests)
         (home / "images.yaml").write_text(IMAGES)
         (home / "none.json").write_text(SCHEDULE)
-        prefix = offline() if is_root else as_user(home)
-        command = [*prefix, sys.executable, "-m", "kube_actors", *CHAOS.split()]
+        if is_root:
+            command = [*offline_module("kube_actors"), *CHAOS.split()]
+        else:
+            command = [*as_user(home), sys.executable, "-m", "kube_actors", *CHAOS.split()]
         streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         env = os.environ | {"TMPDIR": directory}
         done = subprocess.run(command, cwd=home, env=env, text=True, check=False, **streams)

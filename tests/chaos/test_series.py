@@ -11,10 +11,11 @@ from tests.fork_server import offline_module
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
 
-# The primary, db-1, acknowledges writes that no replica got, unless it is "safe".
+# An "unsafe" primary, db-1, acknowledges writes that no replica got. A "stuck" primary is safe
+# until it has been alone for 100 s, and then never replicates again.
 STORE = """
-import socket, socketserver, sys
-values = []
+import socket, socketserver, sys, time
+values, contacts = [], [time.monotonic()]
 def ask(host, text):
     try:
         with socket.create_connection((host + ".peers.default.svc.cluster.local.", 80), 1) as link:
@@ -30,10 +31,12 @@ class Handler(socketserver.StreamRequestHandler):
                 self.wfile.write(b" ".join(values) + b"\\n")
                 continue
             got = [ask(peer, b"" if values else line.strip()) for peer in ("db-0", "db-2")]
-            if not any(got) and sys.argv[1] == "stuck":
+            if any(got):
+                contacts.append(time.monotonic())
+            elif sys.argv[1] == "stuck" and time.monotonic() > contacts[-1] + 100:
                 values.append("no longer replicates")
             print("replicated to", socket.gethostbyname("db-0.peers"), flush=True)
-            if not all(got) and sys.argv[1] == "safe":
+            if not all(got) and sys.argv[1] != "unsafe" and not values:
                 return
             self.wfile.write(b" ".join(set(b" ".join(got).split())) + b"\\n")
 socketserver.ThreadingTCPServer(("", 80), Handler).serve_forever(600)
