@@ -164,6 +164,7 @@ class ApplicationRun(ClusterRun[Record]):
         no_disks: NoDisks | None = None
         if nodes:
             self.tasks.start_soon(self._containers.watch_cpu)
+            cluster.faults.seed_volumes(self.seed)  # In real time, the cluster's seed is random.
             cluster.properties.include_all_containers()
             self.tasks.start_soon(cluster.properties.watch)
             if isinstance(choice := choose_disks(plan, nodes), NoDisks):

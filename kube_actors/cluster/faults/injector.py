@@ -117,6 +117,11 @@ class Injector:
         definitions = partial(cached, self.machines, "customresourcedefinitions", _EXTENSIONS)
         api.definitions = lambda: (entry.decode() for entry in definitions())
 
+    def seed_volumes(self, seed: int) -> None:
+        """Let this seed, and not the cluster's, choose what faults take from real pods' files."""
+        self._processes.power_seed = seed
+        self._volumes.reseed(seed)
+
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
         """Give the injector an API client and a function that finds the store's leader.
 

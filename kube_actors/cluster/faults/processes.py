@@ -27,6 +27,7 @@ class Processes:
         self._shut_down: dict[str, None] = {}
         self._draining: dict[str, None] = {}
         self._down: dict[str, None] = {}
+        self.power_seed = system.seed
         self.powered_off: frozenset[str] = frozenset()
         self.power_changed: Callable[[], None] = lambda: None
 
@@ -67,7 +68,7 @@ class Processes:
 
     def _cut_power(self, name: str, cause: FaultHandle | None) -> None:
         """Halt a node's real pods. Without a fault as its ``cause``, the stop is orderly."""
-        seed = f"{self._system.seed}/power/{name}/{cause.id if cause else 0}"
+        seed = f"{self.power_seed}/power/{name}/{cause.id if cause else 0}"
         losses = cut_power(self._machines.get(name), seed, is_orderly=cause is None)
         if cause:
             cause.losses += losses

@@ -74,6 +74,10 @@ class RealVolumes:
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
 
+    def reseed(self, seed: int) -> None:
+        """Draw as if this had been the seed from the start."""
+        self._random.seed(f"{seed}/volumes")
+
     def apply(self) -> None:
         """Tell the nodes that the faults have changed."""
         for machine in self._machines.values():
