@@ -104,7 +104,8 @@ def weaknesses_of(result: Result) -> Iterator[Weakness]:
 def _of_requests(result: Result, diagnosis: Diagnosis, harm: kinds.FailedRequests) -> Weakness:
     app, subject, cause = result.application, diagnosis.subject, diagnosis.cause
     traffic, is_sole = result.traffic[subject], len(result.hits) == 1 or bool(result.group)
-    details = [word_wait(wait, app.workloads[diagnosis.workloads[0]]) for wait in diagnosis.waits]
+    waits = (word_wait(wait, app.workloads[diagnosis.workloads[0]]) for wait in diagnosis.waits)
+    details = list(dict.fromkeys(waits))  # Each back-off of a crash loop is another wait.
     details += (quote(each, app).text for each in diagnosis.obstacles)
     for name, hook in app.webhooks.items() if is_sole and harm.is_outage else ():
         if hook.service == subject and hook.failure_policy == "Fail":
