@@ -2,6 +2,8 @@
 
 import json
 import os
+import platform
+import re
 import shlex
 import subprocess
 import sys
@@ -14,7 +16,7 @@ from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
 from tests.fork_server import offline_module
-from tests.ordinary_user import as_user
+from tests.ordinary_user import as_user, with_fuse_mode
 from tests.programs import ETCD
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
@@ -52,14 +54,10 @@ REQUESTS = {
     "settle": 5,
     "watch": 5,
 }
+HAS_CACHESTAT = [*map(int, re.findall(r"\d+", platform.release())[:2])] >= [6, 5]
 SYSTEMS = Path(__file__).with_name("histories") / "systems"
 POWER_CUT = {"at_s": 2, "for_s": 2, "fault": "kill", "targets": ["node/node-1"]}
 CHAOS = "chaos run --skip-idle --masters=1 --repeats=0 --json"
-OWN_DEVICE = """
-mount -t tmpfs none /run && mknod -m $0 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse &&
-exec "$@"
-"""
-"""Gives /dev/fuse the mode ``$0`` in one mount namespace."""
 
 
 @pytest.fixture
@@ -76,8 +74,7 @@ def program(home, fuse_mode=""):
         return offline_module("kube_actors")
     if os.geteuid():
         pytest.skip("only root can become another user")
-    device = ["unshare", "--mount", "sh", "-c", OWN_DEVICE, fuse_mode]
-    return [*device, *as_user(home), sys.executable, "-m", "kube_actors"]
+    return [*with_fuse_mode(fuse_mode), *as_user(home), sys.executable, "-m", "kube_actors"]
 
 
 def run(command, home, words, **files):
@@ -120,7 +117,7 @@ def test_only_a_server_that_syncs_keeps_its_writes(mode, findings, volume, home)
     assert failures(result) == findings
     assert "loses no unsynced write" not in text
     assert ("--fault disk --sweep-only" in text) == (not findings)
-    if findings and volume == "FUSE":
+    if findings and (volume == "FUSE" or HAS_CACHESTAT):
         assert "file /data/log of web-0: unsynced writes were lost" in text
         assert [loss["path"] for loss in result["file_losses"]["seed 0"]] == ["/data/log"]
 
