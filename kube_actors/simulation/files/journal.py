@@ -10,7 +10,7 @@ The FUSE server imports this module, and has only the standard library.
 import os
 import stat
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from random import Random
@@ -24,8 +24,8 @@ DIRTY_PATHS_MAX: Final = 1024
 
 Backup = tuple[int, int, bytes | None]
 """A removed file's mode, mtime in nanoseconds, and content (None if it was not kept)."""
-Owner = tuple[int, int]
-"""A user and a group."""
+Metadata = tuple[int, int, Mapping[str, bytes]]
+"""A removed file's user, group and extended attributes."""
 Survivors = Callable[[int, Random], int]
 """Chooses how many of a number of changes, oldest first, have reached the disk."""
 
@@ -59,7 +59,7 @@ class _NameChange(NamedTuple):
     source: str
     old: Backup | None
     old_writes: list[_Write]
-    old_owner: Owner | None
+    old_metadata: Metadata | None
     twin: str
     """Another name of the ``old`` file."""
 
@@ -101,18 +101,18 @@ class Journal:
         self.create(path)
         self._add_name(path, source)
 
-    def remove(self, path: str, old: Backup, owner: Owner | None = None) -> None:
+    def remove(self, path: str, old: Backup, metadata: Metadata | None = None) -> None:
         """Record the removal of a file, directory or link."""
-        self.rename(path, "", old, owner)
+        self.rename(path, "", old, metadata)
 
     def rename(
-        self, path: str, source: str, old: Backup | None, owner: Owner | None = None
+        self, path: str, source: str, old: Backup | None, metadata: Metadata | None = None
     ) -> None:
-        """Record that ``source`` became ``path``, in place of ``old`` of ``owner``."""
+        """Record that ``source`` became ``path``, in place of ``old``."""
         if source in self._links.get(path, ()):  # rename(2) does nothing then.
             return
         twin = self._drop_name(path)
-        change = _NameChange(path, source, old, self._writes.pop(path, []), owner, twin)
+        change = _NameChange(path, source, old, self._writes.pop(path, []), metadata, twin)
         self._names.append(change)
         if source:
             self._move(source, path)
@@ -232,7 +232,7 @@ class Journal:
             os.link(_inside(top, change.twin), path, follow_symlinks=False)
             self._add_name(change.path, change.twin)
         elif change.old:
-            _restore(path, *change.old, change.old_owner)
+            _restore(path, *change.old, change.old_metadata)
             if change.old_writes:
                 self._writes[change.path] = change.old_writes
         return undone
@@ -261,7 +261,7 @@ def few_survivors(count: int, random: Random) -> int:
 
 
 def _restore(
-    path: Path, mode: int, mtime_ns: int, content: bytes | None, owner: Owner | None
+    path: Path, mode: int, mtime_ns: int, content: bytes | None, metadata: Metadata | None
 ) -> None:
     if stat.S_ISLNK(mode):
         path.symlink_to(os.fsdecode(content or b""))
@@ -272,8 +272,11 @@ def _restore(
     else:
         with path.open("xb") as file:
             file.write(content or b"")
-    if owner:
-        os.lchown(path, *owner)
+    if metadata:
+        uid, gid, extended = metadata
+        os.lchown(path, uid, gid)
+        for name, value in extended.items():
+            os.setxattr(path, name, value)
     if not stat.S_ISLNK(mode):
         path.chmod(stat.S_IMODE(mode))
     os.utime(path, ns=(mtime_ns, mtime_ns), follow_symlinks=False)

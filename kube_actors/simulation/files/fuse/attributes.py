@@ -38,20 +38,20 @@ class Attributes:
         """Change a file's size, owner, mode or times."""
         valid, size, *times, mode, uid, gid = protocol.SETATTR.unpack_from(request.body)
         atime_s, mtime_s, atime_ns, mtime_ns = times
-        # With a descriptor, these functions accept only the default.
-        target, follows = node.target, bool(node.opens)
+        target, follows, status = node.target, node.follows, self._tree.status(node)
         if valid & protocol.SET_SIZE:
             self._contents.truncate(node, size)
         if valid & (protocol.SET_USER | protocol.SET_GROUP):
             uid = uid if valid & protocol.SET_USER else -1
             gid = gid if valid & protocol.SET_GROUP else -1
             os.chown(target, uid, gid, follow_symlinks=follows)
-        status = self._tree.status(node)
         if valid & protocol.SET_MODE and not stat.S_ISLNK(status.st_mode):
             os.chmod(target, stat.S_IMODE(mode))
-        elif valid & protocol.SET_DROPS_PRIVILEGES:
-            drop_privileges(node, status)
+        # Before fallocate, and for chown(-1, -1), the kernel asks for this with no field at all.
+        elif valid & protocol.SET_DROPS_PRIVILEGES or not valid & protocol.SET_ANY:
+            drop_privileges(node, status, request)
         if valid & (protocol.SET_ATIME | protocol.SET_MTIME):
+            status = self._tree.status(node)
             accessed_ns, modified_ns = status.st_atime_ns, status.st_mtime_ns
             if valid & protocol.SET_ATIME:
                 accessed_ns = _time_ns(atime_s, atime_ns, valid & protocol.SET_ATIME_NOW)
@@ -64,12 +64,11 @@ class Attributes:
     def getxattr(self, node: Node, request: Request) -> bytes:
         """Read an extended attribute."""
         name = _extended(request.names(TWO_WORDS.size)[0], errno.ENODATA)
-        return _fit(os.getxattr(node.target, name, follow_symlinks=bool(node.opens)), request)
+        return _fit(os.getxattr(node.target, name, follow_symlinks=node.follows), request)
 
     def listxattr(self, node: Node, request: Request) -> bytes:
         """List the extended attributes."""
-        names = os.listxattr(node.target, follow_symlinks=bool(node.opens))
-        listed = "".join(f"{name}\0" for name in names if name.startswith(_EXTENDED_PREFIX))
+        listed = "".join(f"{name}\0" for name in extended_names(node.target, node.follows))
         return _fit(os.fsencode(listed), request)
 
     def setxattr(self, node: Node, request: Request) -> bytes:
@@ -77,14 +76,20 @@ class Attributes:
         flags = TWO_WORDS.unpack_from(request.body)[1]
         name, _, value = request.body[TWO_WORDS.size :].partition(b"\0")
         checked = _extended(os.fsdecode(name), errno.EOPNOTSUPP)
-        os.setxattr(node.target, checked, value, flags, follow_symlinks=bool(node.opens))
+        os.setxattr(node.target, checked, value, flags, follow_symlinks=node.follows)
         return b""
 
     def removexattr(self, node: Node, request: Request) -> bytes:
         """Remove an extended attribute."""
         name = _extended(request.names(0)[0], errno.ENODATA)
-        os.removexattr(node.target, name, follow_symlinks=bool(node.opens))
+        os.removexattr(node.target, name, follow_symlinks=node.follows)
         return b""
+
+
+def extended_names(target: int | str, follows: bool) -> list[str]:
+    """Return the names of the extended attributes that a volume shows. Raises OSError."""
+    names = os.listxattr(target, follow_symlinks=follows)
+    return [name for name in names if name.startswith(_EXTENDED_PREFIX)]
 
 
 def _time_ns(seconds: int, fraction_ns: int, is_now: int) -> int:

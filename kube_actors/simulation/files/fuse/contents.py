@@ -53,7 +53,7 @@ class Contents:
         self._record(node, offset, written, old[:written], status.st_size)
         node.has_new_layout |= allocates
         if flags & protocol.WRITE_DROPS_PRIVILEGES:
-            drop_privileges(node, status)
+            drop_privileges(node, status, request)
         return protocol.TWO_WORDS.pack(written, 0)
 
     def truncate(self, node: Node, size: int) -> None:
@@ -119,10 +119,12 @@ class Contents:
             self._journal.write(path, offset, length, old, size)
 
 
-def drop_privileges(node: Node, status: os.stat_result) -> None:
+def drop_privileges(node: Node, status: os.stat_result, request: Request) -> None:
     """Clear the set-user-ID and set-group-ID bits, as a change by an ordinary user does."""
-    dropped = stat.S_ISUID | (stat.S_ISGID if status.st_mode & stat.S_IXGRP else 0)
-    if status.st_mode & dropped and stat.S_ISREG(status.st_mode):
+    is_in_group = request.uid == 0 or request.gid == status.st_gid
+    keeps_group = is_in_group and not status.st_mode & stat.S_IXGRP
+    dropped = stat.S_ISUID if keeps_group else stat.S_ISUID | stat.S_ISGID
+    if status.st_mode & dropped and not stat.S_ISDIR(status.st_mode):
         os.chmod(node.target, stat.S_IMODE(status.st_mode) & ~dropped)
 
 

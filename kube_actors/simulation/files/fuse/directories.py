@@ -3,15 +3,16 @@
 import errno
 import os
 import stat
+from contextlib import suppress
 from itertools import count
 from typing import Final
 
 from kube_actors.simulation.files.fuse import protocol
-from kube_actors.simulation.files.fuse.attributes import Attributes
+from kube_actors.simulation.files.fuse.attributes import Attributes, extended_names
 from kube_actors.simulation.files.fuse.contents import SAVED_BYTES_MAX
 from kube_actors.simulation.files.fuse.protocol import NUMBER, TWO_WORDS, Request
 from kube_actors.simulation.files.fuse.tree import Node, Tree
-from kube_actors.simulation.files.journal import Backup, Journal
+from kube_actors.simulation.files.journal import Backup, Journal, Metadata
 
 _NAME_CACHE_S: Final = 3600
 _CREATE_BYTES: Final = 16
@@ -41,7 +42,9 @@ class Directories:
 
     def readlink(self, node: Node, request: Request) -> bytes:
         """Read a symbolic link."""
-        return os.fsencode(os.readlink(f".{node.existing_path()}"))
+        if node.remnant >= 0:
+            return os.readlink(b"", dir_fd=node.remnant)
+        return os.fsencode(os.readlink(node.location))
 
     def create(self, directory: Node, request: Request) -> bytes:
         """Create a regular file, and open it."""
@@ -85,6 +88,8 @@ class Directories:
         owner = (request.uid, status.st_gid if inherits_group else request.gid)
         if owner != (status.st_uid, status.st_gid):
             os.lchown(f".{path}", *owner)
+            if status.st_mode & (stat.S_ISUID | stat.S_ISGID):  # The change has cleared them.
+                os.chmod(f".{path}", stat.S_IMODE(status.st_mode))
         return node
 
     def link(self, directory: Node, request: Request) -> bytes:
@@ -100,12 +105,11 @@ class Directories:
     def unlink(self, directory: Node, request: Request) -> bytes:
         """Remove a file or an empty directory."""
         name = request.names(0)[0]
-        path, (node, status) = directory.child_path(name), self._tree.find(directory, name)
-        backup = _backup(f".{path}", status)
-        (os.rmdir if stat.S_ISDIR(status.st_mode) else os.unlink)(f".{path}")
-        self._journal.remove(path, backup, (status.st_uid, status.st_gid))
-        node.has_new_layout = True
-        self._tree.drop_name(node, status.st_ino, directory, name)
+        path = directory.child_path(name)
+        with self._tree.removing(directory, name) as status:
+            backup = _backup(f".{path}", status)
+            (os.rmdir if stat.S_ISDIR(status.st_mode) else os.unlink)(f".{path}")
+            self._journal.remove(path, *backup)
         return b""
 
     rmdir = unlink
@@ -116,16 +120,14 @@ class Directories:
         old_name, name = rename_names(request)
         source, path = directory.child_path(old_name), destination.child_path(name)
         moved = self._tree.find(directory, old_name)[0]
-        try:
-            replaced, status = self._tree.find(destination, name)
-        except FileNotFoundError:
+        if os.path.lexists(f".{path}"):
+            with self._tree.removing(destination, name) as status:
+                backup = _backup(f".{path}", status)
+                os.rename(f".{source}", f".{path}")
+                self._journal.rename(path, source, *backup)
+        else:
             os.rename(f".{source}", f".{path}")
             self._journal.rename(path, source, None)
-        else:
-            backup = _backup(f".{path}", status)
-            os.rename(f".{source}", f".{path}")
-            self._journal.rename(path, source, backup, (status.st_uid, status.st_gid))
-            self._tree.drop_name(replaced, status.st_ino, destination, name)
         moved.names[moved.names.index((directory, old_name))] = (destination, name)
         moved.has_new_layout = True
         return b""
@@ -189,7 +191,7 @@ def changed_name(request: Request) -> str | None:
     return None
 
 
-def _backup(path: str, status: os.stat_result) -> Backup:
+def _backup(path: str, status: os.stat_result) -> tuple[Backup, Metadata]:
     content: bytes | None = b""
     if stat.S_ISLNK(status.st_mode):
         content = os.fsencode(os.readlink(path))
@@ -198,7 +200,10 @@ def _backup(path: str, status: os.stat_result) -> Backup:
     elif stat.S_ISREG(status.st_mode):
         with open(path, "rb") as file:
             content = file.read()
-    return status.st_mode, status.st_mtime_ns, content
+    extended = {}
+    with suppress(OSError):  # The host's file system may have none.
+        extended = {name: os.getxattr(path, name) for name in extended_names(path, False)}
+    return (status.st_mode, status.st_mtime_ns, content), (status.st_uid, status.st_gid, extended)
 
 
 def _listing(path: str) -> list[bytes]:

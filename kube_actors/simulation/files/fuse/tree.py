@@ -4,6 +4,7 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import count
 from typing import Final
 
@@ -19,6 +20,8 @@ class Node:
         names: The directory and the name of each of its hard links.
         lookups: How many references the kernel holds.
         descriptor: Is shared by its ``opens``; -1 if it is not open.
+        remnant: An ``O_PATH`` descriptor once it has no name, or -1. The kernel may still use the
+            file, as when it opens a name that a rename has just given to another.
         has_new_layout: Whether its size, blocks or names have changed since it was synced.
         has_new_data: Whether it has been written since it was synced.
     """
@@ -27,7 +30,7 @@ class Node:
         self.number = number
         self.names: list[tuple[Node, str]] = []
         self.lookups = self.opens = self.used_bytes = 0
-        self.descriptor = -1
+        self.descriptor = self.remnant = -1
         self.has_new_layout = self.has_new_data = False
 
     @property
@@ -53,7 +56,17 @@ class Node:
     @property
     def target(self) -> int | str:
         """The argument with which the functions of ``os`` reach the file. Raises OSError."""
-        return self.descriptor if self.opens else f".{self.existing_path()}"
+        return self.descriptor if self.opens else self.location
+
+    @property
+    def location(self) -> str:
+        """A path at which this process finds the file. Raises OSError."""
+        return f"/proc/self/fd/{self.remnant}" if self.remnant >= 0 else f".{self.existing_path()}"
+
+    @property
+    def follows(self) -> bool:
+        """The value of ``follow_symlinks`` that goes with ``target``."""
+        return self.opens > 0 or self.remnant >= 0
 
 
 class Tree:
@@ -90,7 +103,7 @@ class Tree:
 
     def status(self, node: Node) -> os.stat_result:
         """Return a file's status, and note the space that it uses. Raises OSError."""
-        status = os.fstat(node.descriptor) if node.opens else os.lstat(f".{node.existing_path()}")
+        status = os.stat(node.target, follow_symlinks=node.follows)
         self._account(node, status.st_blocks * BLOCK_BYTES)
         return status
 
@@ -98,17 +111,27 @@ class Tree:
         self.used_bytes += used_bytes - node.used_bytes
         node.used_bytes = used_bytes
 
-    def drop_name(self, node: Node, inode: int, directory: Node, name: str) -> None:
-        """Note that an entry has been removed."""
-        node.names.remove((directory, name))
-        if not node.names:
-            del self._by_inode[inode]
-            self.forget(node, 0)
+    @contextmanager
+    def removing(self, directory: Node, name: str) -> Iterator[os.stat_result]:
+        """Yield the status of an entry, which the block removes or replaces. Raises OSError."""
+        node, status = self.find(directory, name)
+        remnant = os.open(node.location, os.O_PATH | os.O_NOFOLLOW)
+        try:
+            yield status
+            node.names.remove((directory, name))
+            node.has_new_layout = True
+            if not node.names:
+                node.remnant = os.dup(remnant)
+                del self._by_inode[status.st_ino]
+                self.forget(node, 0)
+        finally:
+            os.close(remnant)
 
     def open(self, node: Node) -> None:
         """Count an open of a regular file. Raises OSError."""
         if not node.opens:
-            node.descriptor = os.open(f".{node.existing_path()}", os.O_RDWR | os.O_NOFOLLOW)
+            flags = os.O_RDWR if node.follows else os.O_RDWR | os.O_NOFOLLOW
+            node.descriptor = os.open(node.location, flags)
         node.opens += 1
 
     def close(self, node: Node) -> None:
@@ -126,4 +149,4 @@ class Tree:
         if not (node.names or node.opens or node.number == ROOT):
             self._account(node, 0)
             if node.lookups <= 0:
-                del self.nodes[node.number]
+                os.close(self.nodes.pop(node.number).remnant)
