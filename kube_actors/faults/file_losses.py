@@ -15,6 +15,7 @@ class FileLoss:
         pod: The pod's target name, ``pod/NAMESPACE/NAME``.
         path: The file's path in the pod's container.
         kind: A power cut undoes a "write", "truncation", "creation", "removal" or "rename".
+            A truncation may also have made the file longer.
             ``disk-corrupt`` leaves a "flipped bit", or cuts off a file's "tail".
         offset: The first byte that is affected; 0 for a removal and a rename.
         length: The number of bytes from ``offset`` to the last byte that is affected.

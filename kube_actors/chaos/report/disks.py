@@ -16,7 +16,7 @@ _KINDS: Final = {
     "write": "unsynced writes were lost in {size}, from byte {offset:,}",
     "creation": "its unsynced creation was undone",
     "rename": "its unsynced rename was undone",
-    "truncation": "its unsynced truncation at byte {offset:,} was undone",
+    "truncation": "its unsynced change of size by {size}, from byte {offset:,}, was undone",
     "removal": "its unsynced removal was undone",
 }
 """The kinds of loss, of which the first are the most likely to explain a finding."""

@@ -171,8 +171,9 @@ class Journal:
         for path, writes in self._writes.items():
             with suppress(OSError):
                 lost = writes[survivors(len(writes), random) :]
+                size = _inside(top, path).lstat().st_size
                 if lost := _lose_writes(_inside(top, path), lost, random):
-                    undone.append(_summary(path, lost))
+                    undone.append(_summary(path, lost, size))
         self.sync_all()
         return undone
 
@@ -256,8 +257,11 @@ def _survivors(count: int, random: Random) -> int:
 
 
 def few_survivors(count: int, random: Random) -> int:
-    """Choose as ``Survivors`` for a real program, whose power cuts are too dear to lose nothing."""
-    return random.choice((0, random.randrange(count + 1)))
+    """Choose as ``Survivors`` for a real program, whose runs take too long to be wasted.
+
+    Of three or more changes, the last is always lost. A campaign makes three writes before a cut.
+    """
+    return random.choice((0, random.randrange(count if count >= 3 else count + 1)))
 
 
 def _restore(
@@ -298,9 +302,11 @@ def _lose_writes(path: Path, lost: list[_Write], random: Random) -> list[_Write]
     return lost
 
 
-def _summary(path: str, lost: list[_Write]) -> Undone:
+def _summary(path: str, lost: list[_Write], size: int) -> Undone:
+    """Describe the undone writes of a file that had ``size`` bytes before the power cut."""
     if not (written := [write for write in lost if write.length]):
-        return Undone(path, "truncation", lost[-1].offset, len(lost[-1].old))
+        sizes = [size, *(write.size for write in lost)]
+        return Undone(path, "truncation", min(sizes), max(sizes) - min(sizes))
     start = min(write.offset for write in written)
     return Undone(path, "write", start, max(w.offset + w.length for w in written) - start)
 

@@ -30,7 +30,7 @@ DEFECTS = {
         "has 63 at",
     ),
     "too little is reported": (
-        "j._summary = lambda path, lost: j.Undone(path, 'write', 0, 1)",
+        "j._summary = lambda path, *_: j.Undone(path, 'write', 0, 1)",
         0,
         "is not reported",
     ),
