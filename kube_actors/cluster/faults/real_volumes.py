@@ -33,10 +33,10 @@ def volume_obstacle(fault: Fault, pod: Object, machines: Mapping[str, Machine]) 
         DISK_PROVISIONER in provisioners and disks_unavailable()
     ):
         return ""
-    return (
-        "it is a real pod, and has no volume that is served through FUSE; give it a claim of a "
-        f"StorageClass with the provisioner {FUSE_PROVISIONER}"
-    )
+    problem = "it is a real pod, and has no volume that is served through FUSE"
+    if DISK_PROVISIONER in provisioners:
+        problem += f", because {DISK_PROVISIONER} gives ext4 to root"
+    return f"{problem}; give it a claim of a StorageClass with the provisioner {FUSE_PROVISIONER}"
 
 
 def _provisioners(pod: Object, machines: Mapping[str, Machine]) -> set[str]:
@@ -73,6 +73,10 @@ class RealVolumes:
         self._machines, self._active = machines, active
         self._random = Random(f"{seed}/volumes")
         self.tasks: TaskGroup | None = None
+
+    def reseed(self, seed: int) -> None:
+        """Draw as if this had been the seed from the start."""
+        self._random.seed(f"{seed}/volumes")
 
     def apply(self) -> None:
         """Tell the nodes that the faults have changed."""
