@@ -16,22 +16,22 @@ from kube_actors.simulation.files.fuse import server
 server.few_survivors = lambda count, random: 0
 """
 DEFECTS = {
-    "fsync keeps no data": ("j.Journal.sync = lambda *_: None", 0, "no allowed moment has these f"),
-    "fsync keeps no names": ("j.Journal.sync_names = lambda *_: None", 0, "has these names"),
-    "a replaced file stays away": ("j._restore = lambda *_: None", 0, "has these names"),
+    "fsync keeps no data": ("j.Journal.sync = lambda *_: None", 3, "no allowed moment has these f"),
+    "fsync keeps no names": ("j.Journal.sync_names = lambda *_: None", 1, "has these names"),
+    "a replaced file stays away": ("j._restore = lambda *_: None", 7, "has these names"),
     "a restored file has no owner": (
         "restore = j._restore; j._restore = lambda *given: restore(*given[:-1], None)",
-        0,
+        14,
         "has the (uid|gid|extended)",
     ),
     "a torn write invents bytes": (
         "j._tear = lambda write, kept: write._replace(old=b'?' * len(write.old))",
-        0,
+        1,
         "has 63 at",
     ),
     "too little is reported": (
         "j._summary = lambda path, lost: j.Undone(path, 'write', 0, 1)",
-        0,
+        1,
         "is not reported",
     ),
     "root owns each new file": ("j.os.lchown = lambda *_: None", 0, "the results differ"),
