@@ -92,7 +92,7 @@ def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
         ("slow disk", faults.DiskSlow(member, _DELAY_S)),
         ("slow file operations", faults.IoDelay(member, _DELAY_S)),
         ("garbled writes", faults.IoMistake(member, "random", methods=("write",))),
-        ("wrong file permissions", faults.IoAttributes(member, ("perm=0o400",))),
+        ("wrong file permissions", faults.IoAttributes(member, ("perm=0o555",))),
     ):
         yield title, [Entry(begin_s, fault, for_s if fault.spec.lasting else None)]
 

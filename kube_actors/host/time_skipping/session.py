@@ -220,18 +220,27 @@ def links_changed(*, is_cut: bool | None = None) -> None:
     _tell("links", is_cut)
 
 
-def start_file_server(argv: Sequence[str], stdin: int) -> "subprocess.Popen[bytes] | None":
+def file_server_obstacle() -> str:
+    """Return why this process cannot start the server of a FUSE file system, or "" if it can."""
+    if is_skipping() or not _is_traced():
+        return ""
+    return (
+        "its server cannot run under the tracer of another process, such as `kube-actors run "
+        "--skip-idle`; let the cluster's own process skip time, with `skip_idle=True`"
+    )
+
+
+def start_file_server(
+    argv: Sequence[str], source: str, stdin: int
+) -> "subprocess.Popen[bytes] | None":
     """Start the server of a FUSE file system. Returns it, unless the tracer is its parent.
 
-    The server is not traced: the tracer may wait for the file system, and would deadlock with a
-    server that has stopped for the tracer. It gets SIGURG when a traced program has called ``sync``
-    or ``syncfs``. Raises OSError.
+    On skipped time it gets SIGURG when a program has synced a whole mount of ``source``. Raises
+    OSError.
     """
     if session := _current():
-        session.tell("serve files", list(argv), descriptors=[stdin])
+        session.tell("serve files", list(argv), source, descriptors=[stdin])
         return None
-    if _is_traced():
-        raise OSError("FUSE needs a cluster that is not started by another process on skipped time")
     output = subprocess.DEVNULL
     return subprocess.Popen(argv, stdin=stdin, stdout=output, env={}, start_new_session=True)
 

@@ -244,7 +244,7 @@ class Tracer:
         elif request == "delay":
             tree.set_delayed(arguments[0], is_delayed=arguments[1])
         elif request == "serve files":
-            self._start_file_server(*arguments)
+            tree.file_servers.start(*arguments)
         elif request == "status":
             held = {
                 reason: held_ns / SECOND
@@ -255,12 +255,6 @@ class Tracer:
             self._channel.send(json.dumps(status).encode())
         else:
             self._is_over, self._is_root_waiting = True, request == "stop"
-
-    def _start_file_server(self, argv: list[str], stdin: int) -> None:
-        with suppress(OSError):
-            actions = [(os.POSIX_SPAWN_DUP2, stdin, 0)]
-            self._tree.file_servers.add(os.posix_spawn(argv[0], argv, {}, file_actions=actions))
-        os.close(stdin)
 
     def _adjust(self, pid: int, offset_s: float, rate: float) -> None:
         process = self._tree.processes.get(pid)

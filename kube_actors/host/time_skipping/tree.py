@@ -7,6 +7,7 @@ from contextlib import suppress
 from kube_actors.host.time_skipping import kernel_times, ptrace, readings, seccomp
 from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
+from kube_actors.host.time_skipping.file_servers import FileServers
 from kube_actors.host.time_skipping.file_times import STATS, FileTimes
 from kube_actors.host.time_skipping.leak_checks import LeakChecks
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
@@ -26,14 +27,14 @@ class Tree:
         processes: By their IDs. The root leaves it when it ends.
         threads: The threads of each process, by their IDs.
         all_threads: A view of the threads of all processes.
-        file_servers: The IDs of the tracer's own children, which serve FUSE file systems.
+        file_servers: The tracer's own children.
     """
 
     def __init__(self, root: int, clock: SharedClock) -> None:
         self.root, self._clock = Process(root, clock), clock
         self.processes = {root: self.root}
         self.threads: dict[int, dict[int, Thread]] = {root: {}}
-        self.file_servers: set[int] = set()
+        self.file_servers = FileServers()
         self._by_number: dict[int, Thread] = {}
         self.all_threads, self._traced = self._by_number.values(), {root}
         self._foreign = frozenset(self.root.descriptors().values())
@@ -182,8 +183,8 @@ class Tree:
             return
         thread.woke()
         if call in seccomp.SYNCS:
-            for pid in self.file_servers:
-                os.kill(pid, signal.SIGURG)
+            descriptor = registers.arguments[0] & 0xFFFFFFFF if call == Syscall.SYNCFS else None
+            self.file_servers.synced(thread.number, descriptor)
         elif call in STATS:
             self.file_times.correct(process, registers)
             self._start_times.correct(process, thread.number, registers)
@@ -262,7 +263,7 @@ class Tree:
 
     def _remove(self, number: int) -> None:
         self._leak_checks.forget(number)
-        self.file_servers.discard(number)
+        self.file_servers.forget(number)
         if process := self.processes.pop(number, None):
             self._drop_threads(process)
             del self.threads[number]

@@ -259,9 +259,9 @@ def _survivors(count: int, random: Random) -> int:
 def few_survivors(count: int, random: Random) -> int:
     """Choose as ``Survivors`` for a real program, whose runs take too long to be wasted.
 
-    Of three or more changes, the last is always lost. A campaign makes three writes before a cut.
+    The last change never survives, so a bug that risks only the last write shows in every cut.
     """
-    return random.choice((0, random.randrange(count if count >= 3 else count + 1)))
+    return random.choice((0, random.randrange(count))) if count else 0
 
 
 def _restore(

@@ -1,5 +1,6 @@
 """Disk faults and power cuts of volumes that are served through FUSE, as their pods see them."""
 
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -63,7 +64,9 @@ def test_power_cut_keeps_what_is_synced_and_names_what_it_takes(site: Site):
     pod = claim(site)
     site.running("db", SLEEP, MOUNT, VOLUME)
     assert servers(site) == 1
-    assert "kube-actors" not in Path("/proc/self/mounts").read_text().split()
+    assert (
+        str(site.cluster.cluster._run.resources.files) not in Path("/proc/self/mounts").read_text()
+    )
     appends = "for n in `seq 1000`; do echo -n b; done >> log"
     site.exec("db", f"cd /data; echo -n a | dd of=log conv=fsync; {appends}")
     handle = inject(site, faults.Kill("node/node-1"))
@@ -94,6 +97,10 @@ def test_volume_fills_up_and_a_removal_frees_its_space(site: Site):
     assert "No space left" not in site.exec("db", write.format("a", 10))
     assert "No space left" in site.exec("db", write.format("b", 10))
     assert "No space left" not in site.exec("db", "rm /data/*; " + write.format("c", 15))
+    backwards = (
+        "for n in 3 2 1 0; do dd if=/dev/zero of=/data/d bs=5M count=1 seek=$n conv=notrunc; done"
+    )
+    assert "No space left" in site.exec("db", f"rm /data/*; {backwards}")
 
 
 def test_each_fault_shows_in_the_pod_until_it_is_healed(site: Site):
@@ -107,6 +114,8 @@ def test_each_fault_shows_in_the_pod_until_it_is_healed(site: Site):
         (faults.DiskReadOnly(pod), write, "Read-only file system"),
         (faults.DiskFailure(pod), "cat /data/old", "Input/output error"),
         (faults.IoError(pod, 13, methods="fsync", path="/data/n*"), write, "Permission denied"),
+        (faults.IoError(pod, 38, methods="fsync"), write, "not supported"),
+        (faults.IoError(pod, 5, methods="fsync"), write, "Input/output error"),
         (faults.IoMistake(pod, methods="read"), "od -An -tx1 /data/old", "00"),
         (faults.IoAttributes(pod, "size=99", path="*old"), "stat -c %s /data/old", "99"),
     ]
@@ -142,6 +151,34 @@ def test_read_fault_reaches_a_file_that_is_open_and_cached(site: Site):
     site.comes(partial(site.log, "db"), "reading")
     inject(site, faults.IoError(pod, methods="read"))
     site.comes(partial(site.log, "db"), "reading failed")
+
+
+MAPPER = """
+import mmap, os, time
+file = os.open("/data/map", os.O_RDWR | os.O_CREAT)
+os.write(file, b"old")
+memory = mmap.mmap(file, 3)
+memory[:] = b"new"
+print("mapped", flush=True)
+while not os.path.exists("/data/healed"):
+    time.sleep(0.05)
+memory.flush()
+print(memory[:].decode())
+"""
+
+
+@pytest.mark.only_with("process")
+@pytest.mark.parametrize("fault", [faults.DiskFull, faults.DiskReadOnly, faults.DiskFailure])
+def test_fault_does_not_take_back_what_is_written_to_an_mmap(site: Site, fault):
+    pod = claim(site)
+    site.running("db", f"{sys.executable} -S -c '{MAPPER}'", MOUNT, VOLUME)
+    site.comes(partial(site.log, "db"), "mapped")
+    inject(site, fault(pod))
+    site.exec("db", "cat /data/map")  # An open makes the kernel write the file's pages out.
+    site.cluster.chaos("heal")
+    site.exec("db", "touch /data/healed")
+    site.ended("db")
+    assert site.log("db") == "mapped new"
 
 
 def test_delay_ends_when_it_is_healed_or_its_pod_is_killed(site: Site):

@@ -10,8 +10,7 @@ The node's messages:
     ``("open files", paths)``, because the kernel may have cached their pages.
     ``("effect", number, errors, attributes, damage)``: go on with the operation of this number.
 
-The server asks with ``("operation", number, thread, is_waiting, method, path, size)``.
-``is_waiting`` is false if the kernel writes the pages of an ``mmap`` on that thread's behalf.
+The server asks with ``("operation", number, thread, method, path, size)``.
 """
 
 import marshal

@@ -26,9 +26,9 @@ class Contents:
         self._tree, self._journal, self._capacity_bytes = tree, journal, capacity_bytes
 
     def open(self, node: Node, request: Request) -> bytes:
-        """Open a file. Its handle is the caller, to whom the writes of an ``mmap`` are due."""
+        """Open a file. It needs no handle of its own."""
         self._tree.open(node)
-        return protocol.OPENED.pack(request.thread)
+        return protocol.OPENED.pack(0)
 
     def release(self, node: Node, request: Request) -> bytes:
         """Close a file."""
@@ -48,7 +48,7 @@ class Contents:
         # A hole reads as zeros.
         allocates = len(old) < size or old.count(0) == size
         if allocates:
-            self._require_space(node, offset + size, size)
+            self._require_space(node, max(offset + size, status.st_size), size)
         written = os.pwrite(node.descriptor, request.body[TRANSFER.size :], offset)
         self._record(node, offset, written, old[:written], status.st_size)
         node.has_new_layout |= allocates
@@ -74,7 +74,7 @@ class Contents:
         _, offset, length, mode = protocol.FALLOCATE.unpack_from(request.body)
         size, end = self._tree.status(node).st_size, offset + length
         if not mode & _PUNCH_HOLE:
-            self._require_space(node, end, length)
+            self._require_space(node, max(end, size), length)
         clears = mode & (_PUNCH_HOLE | _ZERO_RANGE)
         old = _saved(node, offset, min(end, size)) if clears else b""
         if _libc.fallocate64(node.descriptor, mode, ctypes.c_int64(offset), ctypes.c_int64(length)):
@@ -107,9 +107,9 @@ class Contents:
         sizes = (_PAGE_BYTES, _NAME_BYTES_MAX, _PAGE_BYTES)
         return protocol.STATFS.pack(total, free, free, *inodes, *sizes)
 
-    def _require_space(self, node: Node, end: int, length: int) -> None:
-        """Raise ENOSPC unless ``length`` bytes fit that end at ``end``, or are allocated."""
-        needed = min(length, end - node.used_bytes)
+    def _require_space(self, node: Node, size: int, length: int) -> None:
+        """Raise ENOSPC unless ``length`` bytes fit, or a file of ``size`` has all its blocks."""
+        needed = min(length, size - node.used_bytes)
         if needed > 0 and self._tree.used_bytes + needed > self._capacity_bytes:
             raise OSError(errno.ENOSPC, "the volume is full")
 

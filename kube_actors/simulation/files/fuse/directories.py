@@ -53,7 +53,7 @@ class Directories:
         descriptor = os.open(f".{directory.child_path(name)}", flags, stat.S_IMODE(mode))
         node = self._adopt(directory, name, request)
         node.descriptor, node.opens = descriptor, 1
-        return self._entry(directory, name) + protocol.OPENED.pack(request.thread)
+        return self._entry(directory, name) + protocol.OPENED.pack(0)
 
     def mknod(self, directory: Node, request: Request) -> bytes:
         """Create a FIFO, a socket or an empty file. A volume has no devices."""

@@ -136,7 +136,7 @@ class Server:
         request = Request._make((*protocol.REQUEST_HEADER.unpack_from(self._buffer), body))
         if request.opcode in (Opcode.FORGET, Opcode.BATCH_FORGET):
             self._forget(request)
-        elif self._intercepts and request.opcode in _METHODS:
+        elif self._intercepts and _can_be_hit(request):
             self._ask(request)
         elif request.opcode != Opcode.INTERRUPT:  # As on a disk, a signal interrupts nothing.
             self._answer(request)
@@ -155,17 +155,14 @@ class Server:
         path = (node and node.path) or ""
         if name := changed_name(request):
             path += f"/{name}"
-        thread, size, is_waiting = request.thread, 0, True
+        size = 0
         if request.opcode in (Opcode.READ, Opcode.WRITE):
-            opener, _, size, flags = TRANSFER.unpack_from(request.body)
-            if request.opcode == Opcode.WRITE and flags & protocol.WRITE_FROM_CACHE:
-                thread, is_waiting = opener, False
-            elif request.opcode == Opcode.READ and node:  # The kernel asks for whole pages.
-                offset = TRANSFER.unpack_from(request.body)[1]
+            _, offset, size, _ = TRANSFER.unpack_from(request.body)
+            if request.opcode == Opcode.READ and node:  # The kernel asks for whole pages.
                 size = max(0, min(size, self._tree.status(node).st_size - offset))
         self._held[request.number] = request
         method = _METHODS[request.opcode]
-        self._channel.send("operation", request.number, thread, is_waiting, method, path, size)
+        self._channel.send("operation", request.number, request.thread, method, path, size)
 
     def _answer(
         self,
@@ -175,6 +172,8 @@ class Server:
         damage: _Damage = (),
     ) -> None:
         reply, error = b"", errors[0] if errors else 0
+        if error == errno.ENOSYS:  # The kernel would never send such a request again.
+            error = errno.EOPNOTSUPP
         try:
             if not error:
                 reply = self._carry_out(request, overrides, damage)
@@ -203,6 +202,17 @@ class Server:
     def _send(self, *parts: bytes) -> None:
         with suppress(OSError):  # The caller has been killed, or the kernel has forgotten the file.
             os.writev(self._device, parts)
+
+
+def _can_be_hit(request: Request) -> bool:
+    """Check whether faults apply to a request.
+
+    The pages of an ``mmap`` are spared: if their write failed, the kernel would drop them, and the
+    program's memory would go back in time. Such a program meets the fault in its ``msync``.
+    """
+    if request.opcode == Opcode.WRITE:
+        return not TRANSFER.unpack_from(request.body)[3] & protocol.WRITE_FROM_CACHE
+    return request.opcode in _METHODS
 
 
 def _damaged(data: bytes, damage: _Damage, start: int) -> bytes:

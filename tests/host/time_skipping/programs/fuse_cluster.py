@@ -34,7 +34,7 @@ spec:
   containers:
   - {name: c, image: c, command: [sleep, "99999"], volumeMounts: [{name: data, mountPath: /data}]}
 """
-APPENDS = "for n in `seq 300`; do echo >> /data/$0; done"
+APPENDS = "for n in `seq 150`; do echo >> /data/$0; done"
 
 
 async def main(network, directory):
@@ -59,7 +59,8 @@ async def main(network, directory):
             seen["skipped while slow"] = skipping_status().skipped_s - skipped_s
 
         await shell(f"{APPENDS}; sync", "synced")
-        await shell(APPENDS, "unsynced")
+        await shell(f"{APPENDS}; sync -f /data", "synced")
+        await shell("echo > /data/unsynced; sync -f /dev/shm")
         crash = faults.crash("node/node-1")
         seen["lost"] = sorted({loss.path for loss in crash.losses})
         await cluster.wait_for("pod/db", "jsonpath={.status.containerStatuses[0].restartCount}=1")

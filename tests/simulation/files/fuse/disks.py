@@ -71,7 +71,7 @@ class FuseDisk:
         with theirs:
             self.server = subprocess.Popen(command, stdin=theirs)
         self._channel = Channel(ours)
-        mount_fuse(str(self.root), ours.fileno())
+        mount_fuse("test", str(self.root), ours.fileno())
 
     def write_back(self) -> None:
         self._channel.send("write back")

@@ -4,7 +4,7 @@ import os
 import signal
 import socket
 from collections.abc import Callable, Collection
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -40,9 +40,11 @@ class FuseVolume:
         self._place, self._launcher, self._users = place, launcher, users
         ours, theirs = blocking_socket_pair(socket.SOCK_STREAM)
         self._channel = Channel(close_on_fork(ours))
+        self._source = f"kube-actors-{os.fstat(ours.fileno()).st_ino}"
         try:
             with theirs:
-                self._server = start_file_server(server_command(place, size_bytes), theirs.fileno())
+                command = server_command(place, size_bytes)
+                self._server = start_file_server(command, self._source, theirs.fileno())
         except OSError:
             ours.close()
             raise
@@ -60,7 +62,8 @@ class FuseVolume:
     def mount(self) -> None:
         """Mount the volume, unless it is mounted. It blocks. Raises OSError."""
         if not self._launcher_life:
-            self._launcher.ask({"fuse": str(self._place)}, [self._channel.socket.fileno()])
+            order = {"fuse": (self._source, str(self._place))}
+            self._launcher.ask(order, [self._channel.socket.fileno()])
             self._launcher_life = self._launcher.lives
 
     def unmount(self) -> None:
@@ -155,9 +158,7 @@ class FuseVolume:
         if paths:
             await run_in_thread(drop, abandon_on_cancel=True)
 
-    async def _decide(
-        self, number: int, thread: int, is_waiting: bool, method: str, path: str, size: int
-    ) -> None:
+    async def _decide(self, number: int, thread: int, method: str, path: str, size: int) -> None:
         """Tell the server what the faults do to an operation, once its delays are over."""
         effect = FileEffect([], [], {}, [])
         if self._faults and (user := self._user(thread, path)):
@@ -165,7 +166,7 @@ class FuseVolume:
             seen = user.sees(path) or user.mount_path
             effect = faults.effect(Operation(method, seen, size, user.mount_path, False))
             for fault, delay_s in effect.delays_s:
-                with delayed_by_fault(thread) if is_waiting else nullcontext():
+                with delayed_by_fault(thread):
                     await self._delay(delay_s, _is_over(faults, fault, thread))
         self._channel.send("effect", number, effect.errors, effect.attributes, effect.damage)
 

@@ -13,6 +13,7 @@ import anyio
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.faults import DiskCorrupt, FileLoss
+from kube_actors.host import file_server_obstacle
 from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes.capabilities import VolumeFaults
 from kube_actors.node.runtimes.process.disks import ext4
@@ -57,7 +58,7 @@ class DiskVolumes:
                     raise OSError(f"it is stored as ext4, which needs {no_ext4}")
             elif not (wants_fuse or no_ext4 or place in self._sizes or os.listdir(place)):
                 await run_in_thread(ext4.format_image, ext4.image_of(place), size_bytes)
-            elif obstacle := await run_in_thread(FUSE.obstacle):
+            elif obstacle := file_server_obstacle() or await run_in_thread(FUSE.obstacle):
                 raise OSError(f"it needs FUSE: {obstacle}")
             self._sizes[place] = max(size_bytes, ext4.SIZE_BYTES_MIN)
 

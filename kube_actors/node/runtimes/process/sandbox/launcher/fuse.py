@@ -14,12 +14,12 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
 )
 
 
-def mount_fuse(place: str, connection: int) -> None:
+def mount_fuse(source: str, place: str, connection: int) -> None:
     """Mount a volume, and send its device and our user namespace to the volume's server."""
     with open("/dev/fuse", "r+b", buffering=0) as device, open("/proc/self/ns/user") as namespace:
         options = f"fd={device.fileno()},user_id={os.geteuid()},group_id={os.getegid()}"
         options += ",rootmode=40000,allow_other,default_permissions"
-        mount("kube-actors", place, "fuse", MS_NOSUID | MS_NODEV, options)
+        mount(source, place, "fuse", MS_NOSUID | MS_NODEV, options)
         rights = struct.pack("2i", device.fileno(), namespace.fileno())
         to_server = _socket.socket(fileno=connection)
         try:

@@ -133,7 +133,8 @@ def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> 
         mount(device, place, "ext4", MS_NOSUID | MS_NODEV, options)
         return []
     if "fuse" in order:
-        mount_fuse(order["fuse"], received[0])
+        source, place = order["fuse"]
+        mount_fuse(source, place, received[0])
         return []
     if "flush" in order:
         flush(order["flush"])
