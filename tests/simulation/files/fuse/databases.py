@@ -194,8 +194,9 @@ class Etcd(_Server):
     def connect(self):
         return http.client.HTTPConnection("127.0.0.1", _CLIENT_PORT, timeout=20)
 
-    def _call(self, connection, method: str, **fields: str) -> dict:
+    def _call(self, connection, method: str, limit: int = 0, **fields: str) -> dict:
         body = {name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}
+        body |= {"limit": limit} if limit else {}
         connection.request("POST", f"/v3/kv/{method}", json.dumps(body).encode())
         response = connection.getresponse()
         if response.status != 200:
@@ -217,7 +218,11 @@ class Etcd(_Server):
                 raise Corrupt(done.stderr.decode()[-2000:])
         self._start_etcd()
         with closing(self.connect()) as connection:
-            pairs = self._call(connection, "range", key="0", range_end=":").get("kvs", ())
+            pairs, start = [], "0"
+            # In pages, because an answer may have at most 4 MiB.
+            while page := self._call(connection, "range", 500, key=start, range_end=":").get("kvs"):
+                pairs += page
+                start = base64.b64decode(page[-1]["key"]).decode() + "\0"
         decode = base64.b64decode
         return {int(decode(pair["key"])): decode(pair["value"]).decode() for pair in pairs}
 
