@@ -117,8 +117,10 @@ class Injector:
         definitions = partial(cached, self.machines, "customresourcedefinitions", _EXTENSIONS)
         api.definitions = lambda: (entry.decode() for entry in definitions())
 
+    @checked
     def seed_volumes(self, seed: int) -> None:
         """Let this seed, and not the cluster's, choose what faults take from real pods' files."""
+        self._check_running()
         self._processes.power_seed = seed
         self._volumes.reseed(seed)
 
