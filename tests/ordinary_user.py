@@ -1,6 +1,6 @@
 """Runs a command as a real user without root, who exists only in that command's mount namespace.
 
-As a script it needs root: ``ordinary_user.py HOME SUBORDINATE_IDS COMMAND…``.
+As a script it needs root: ``ordinary_user.py HOME SUBORDINATE_IDS FUSE_MODE COMMAND…``.
 """
 
 import os
@@ -14,22 +14,21 @@ _ROOT = Path(__file__).parents[1]
 _OFFLINE = ("--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 
 
-def as_user(home, *, has_subordinate_ids=True, is_offline=True, ranges="700000:65536"):
-    """Return the words before a command. ``home`` becomes that user's, and must be reachable."""
+def as_user(
+    home, *, has_subordinate_ids=True, is_offline=True, ranges="700000:65536", fuse_mode="666"
+):
+    """Return the words before a command. ``home`` becomes that user's, and must be reachable.
+
+    The user sees /dev/fuse with ``fuse_mode``, by default the one that distributions give it.
+    """
     os.chown(home, UID, UID)
     script = [sys.executable, "-I", __file__, str(home), ranges if has_subordinate_ids else ""]
+    script.append(fuse_mode)
     if not is_offline:
         return ["unshare", "--mount", *script]
     # The shell stays, since PID 1 has signals of its own.
     shell = ["sh", "-c", 'PATH=$PATH:/usr/sbin ip link set lo up && "$@"; exit $?', "sh"]
     return ["unshare", *_OFFLINE, *shell, *script]
-
-
-def with_fuse_mode(mode):
-    """Return the words that give /dev/fuse this mode in a command's own mount namespace."""
-    script = "mount -t tmpfs none /run && mknod -m $0 /run/fuse c 10 229"
-    script += ' && mount --bind /run/fuse /dev/fuse && exec "$@"'
-    return ["unshare", "--mount", "sh", "-c", script, mode]
 
 
 def _mount(*arguments):
@@ -59,10 +58,14 @@ def _open_up(paths):
         os.close(descriptor)
 
 
-def _main(home, ranges, *command):
+def _main(home, ranges, fuse_mode, *command):
     os.umask(0o022)
     _open_up(map(Path, (sys.prefix, sys.base_prefix, _ROOT)))
     _mount("-t", "tmpfs", "-o", "mode=755", "none", "/run")
+    if os.path.exists("/dev/fuse"):
+        os.mknod("/run/fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+        os.chmod("/run/fuse", int(fuse_mode, 8))
+        _mount("--bind", "/run/fuse", "/dev/fuse")
     runtime = Path("/run/user", str(UID))
     runtime.mkdir(0o700, parents=True)
     os.chown(runtime, UID, UID)

@@ -16,7 +16,7 @@ from kube_actors.host.features import FUSE
 from kube_actors.node.runtimes import disks_unavailable
 from tests.chaos.test_verdict import CLAIM, PROBE, app
 from tests.fork_server import offline_module
-from tests.ordinary_user import as_user, with_fuse_mode
+from tests.ordinary_user import as_user
 from tests.programs import ETCD
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
@@ -74,7 +74,7 @@ def program(home, fuse_mode=""):
         return offline_module("kube_actors")
     if os.geteuid():
         pytest.skip("only root can become another user")
-    return [*with_fuse_mode(fuse_mode), *as_user(home), sys.executable, "-m", "kube_actors"]
+    return [*as_user(home, fuse_mode=fuse_mode), sys.executable, "-m", "kube_actors"]
 
 
 def run(command, home, words, **files):

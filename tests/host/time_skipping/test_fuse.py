@@ -11,7 +11,7 @@ import pytest
 
 from kube_actors.host import skipping_obstacle
 from kube_actors.host.features import FUSE
-from tests.ordinary_user import as_user, with_fuse_mode
+from tests.ordinary_user import as_user
 
 PROGRAM = Path(__file__).with_name("programs") / "fuse_cluster.py"
 THEN_LEFTOVERS = """
@@ -35,7 +35,7 @@ def test_the_clock_follows_a_volumes_server_and_a_killed_cluster_leaves_nothing(
         script.write_text(THEN_LEFTOVERS)
         user = as_user(home, has_subordinate_ids=False)
         program = [sys.executable, "-B", PROGRAM, network, f"{home}/data"]
-        command = [*with_fuse_mode("666"), *user, "sh", script, *program]
+        command = [*user, "sh", script, *program]
         done = subprocess.run(command, cwd=home, capture_output=True, text=True, check=False)
     printed, _, leftovers = done.stdout.partition("\n")
     assert printed, done.stderr
