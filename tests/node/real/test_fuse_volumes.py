@@ -54,10 +54,14 @@ def inject(site: Site, fault):
     return site.cluster.run(injected)
 
 
-def servers(site: Site) -> int:
+def server_processes(site: Site) -> list[psutil.Process]:
     files = str(site.cluster.cluster._run.resources.files)
-    commands = (" ".join(each.info["cmdline"] or ()) for each in psutil.process_iter(["cmdline"]))
-    return sum("fuse.server" in command and files in command for command in commands)
+    commands = {p: " ".join(p.info["cmdline"] or ()) for p in psutil.process_iter(["cmdline"])}
+    return [p for p, command in commands.items() if "fuse.server" in command and files in command]
+
+
+def servers(site: Site) -> int:
+    return len(server_processes(site))
 
 
 def test_power_cut_keeps_what_is_synced_and_names_what_it_takes(site: Site):
@@ -206,6 +210,17 @@ def test_fault_outlasts_a_restart_of_the_node(site: Site):
     inject(site, faults.Crash("node/node-1"))
     await_restart(site)
     assert "No space left" in site.exec("db", "echo > /data/a")
+
+
+def test_restarted_container_gets_a_new_server_if_the_old_server_has_died(site: Site):
+    pod = claim(site)
+    site.running("db", SLEEP, MOUNT, f"{VOLUME}, restartPolicy: Always")
+    site.exec("db", "echo kept > /data/a")
+    server_processes(site)[0].kill()
+    site.comes(lambda: "not connected" in site.exec("db", "cat /data/a"), True)
+    inject(site, faults.ContainerExit(pod))
+    await_restart(site)
+    assert site.exec("db", "cat /data/a") == "kept"
 
 
 def await_restart(site: Site) -> None:

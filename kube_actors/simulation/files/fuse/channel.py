@@ -42,6 +42,16 @@ class Channel:
     def __init__(self, connection: socket.socket) -> None:
         self.socket = connection
 
+    @property
+    def has_ended(self) -> bool:
+        """True if either side has closed the connection, and no message is left."""
+        try:
+            return not self.socket.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+        except BlockingIOError:
+            return False
+        except OSError:
+            return True
+
     def send(self, *message: Any) -> None:
         """Send a message. Nothing happens if the other side has gone."""
         data = marshal.dumps(message)

@@ -97,8 +97,8 @@ _NANOSECONDS: Final = 10**9
 def handshake(request: Request) -> bytes:
     """Answer INIT.
 
-    Locks stay with the kernel. It has no writeback cache, so each ``write`` reaches the journal at
-    once, and it reads ahead synchronously, so the thread of a request waits for that request.
+    The kernel keeps the locks. Its writeback cache stays off, so each ``write`` reaches the journal
+    at once. Readahead is synchronous, so the thread that a request names is waiting for the reply.
     """
     major, minor, readahead, offered = _INIT_IN.unpack_from(request.body)
     flags = offered & (_BIG_WRITES | _MAX_PAGES | _HANDLE_KILLPRIV_V2)

@@ -35,7 +35,7 @@ class Node:
 
     @property
     def path(self) -> str | None:
-        """Its path in the volume, as the journal writes it; None if it has been removed."""
+        """The path in the volume, in the journal's form; None if the file has been removed."""
         if self.number == ROOT:
             return ""
         if not self.names:

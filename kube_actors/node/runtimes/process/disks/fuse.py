@@ -29,9 +29,10 @@ _THREADS_MAX: Final = 10_000
 
 
 class FuseVolume:
-    """The directory ``place``, with its server's view of it mounted over it. Raises OSError.
+    """Starts a server for the directory ``place``. Raises OSError.
 
-    ``users`` is a live view of the containers that mount it.
+    In the launcher's namespace the FUSE mount covers that directory, while the server sees the
+    stored files. ``users`` is a live view of the containers that mount the volume.
     """
 
     def __init__(
@@ -57,7 +58,7 @@ class FuseVolume:
     @property
     def is_stale(self) -> bool:
         """True if the mount has ended with its launcher, or the server has ended."""
-        return self._launcher_life != self._launcher.lives or self._channel.socket.fileno() < 0
+        return self._launcher_life != self._launcher.lives or self._channel.has_ended
 
     def mount(self) -> None:
         """Mount the volume, unless it is mounted. It blocks. Raises OSError."""
@@ -88,7 +89,7 @@ class FuseVolume:
         return self._place
 
     def files_changed(self) -> None:
-        """Have the kernel forget what it knows of the files in ``stored_files``."""
+        """Have the kernel drop its cached attributes, after a change of ``stored_files``."""
         self._channel.send("intercept", self._faults is not None)
 
     def cut_power(self, seed: str) -> list[Undone]:

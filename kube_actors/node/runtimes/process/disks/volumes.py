@@ -82,7 +82,8 @@ class DiskVolumes:
         launcher, volume = self._isolation.launcher, self._attached.get(place)
         assert launcher is not None
         if isinstance(volume, FuseVolume) and volume.is_stale:
-            self._attached.pop(place).close()
+            await run_in_thread(volume.unmount)
+            self._attached.pop(place, volume).close()
         if place not in self._attached:
             self._attached[place] = (
                 await ext4.attach(place, launcher)
