@@ -90,10 +90,10 @@ def run(command, home, words, **files):
     return result, done.stderr
 
 
-def run_server(command, home, mode, *faults, words=""):
+def run_server(command, home, mode, *faults, words="", source=SERVER):
     container = PROBE | {
         "image": "python",
-        "command": ["python3", "-c", SERVER, mode],
+        "command": ["python3", "-c", source, mode],
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
     }
     items = app("web", 1, "StatefulSet", container, volumeClaimTemplates=[CLAIM])
@@ -134,6 +134,35 @@ def test_the_sweep_exposes_a_server_that_ignores_failed_syncs(mode, home):
     assert "failing syncs of web: recovered" in text
     assert failures(result) == (["lost-writes"] if mode == "careless" else [])
     assert len(result["file_losses"]) == len(failures(result))
+
+
+FORGETFUL = """
+import http.server, os
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        memory.extend(self.path.encode())
+        try:
+            os.write(log, self.path.encode())
+        except OSError:
+            pass
+        self.do_GET()
+
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(memory)
+
+log = os.open("/data/log", os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_SYNC)
+memory = bytearray(os.read(log, 1 << 20))
+http.server.HTTPServer(("", 80), Handler).serve_forever(60)
+"""
+
+
+def test_the_sweep_exposes_a_server_that_keeps_failed_writes_only_in_memory(home):
+    words = "--fault disk-full --sweep-only"
+    result, _ = run_server(program(home), home, "", words=words, source=FORGETFUL)
+    assert failures(result) == ["lost-writes"]
 
 
 def corruption(target, path):

@@ -23,6 +23,11 @@ _DISK_FAULTS: Final = frozenset(
 )
 DAMAGING: Final = _DISK_FAULTS - {"disk-slow", "io-delay"}
 """The faults after which a member may refuse to start."""
+_FAILING_WRITES: Final = ("disk-full", "disk-failure", "disk-read-only", "io-mistake")
+"""After these faults the member is restarted, or its memory would hide what its disk lacks."""
+_RETRY_S: Final = 5.0
+"""For how long a member may repeat its failed writes before that restart."""
+_RESTART_S: Final = 1.0
 _FAULT_S: Final = 31.0
 """Outlasts a timeout of 30 s."""
 _UNSYNCED_S: Final = 10.0
@@ -94,7 +99,11 @@ def _damages(member: str, random: Random) -> Iterator[tuple[str, list[Entry]]]:
         ("garbled writes", faults.IoMistake(member, "random", methods=("write",))),
         ("wrong file permissions", faults.IoAttributes(member, ("perm=0o555",))),
     ):
-        yield title, [Entry(begin_s, fault, for_s if fault.spec.lasting else None)]
+        entries = [Entry(begin_s, fault, for_s if fault.spec.lasting else None)]
+        if fault.name in _FAILING_WRITES:
+            restart_s = round(begin_s + for_s + _RETRY_S, 2)
+            entries.append(Entry(restart_s, faults.PodFailure(member), _RESTART_S))
+        yield title, entries
 
 
 def disk_entries(experiments: Sequence[Experiment], seed: int, duration_s: float) -> list[Entry]:

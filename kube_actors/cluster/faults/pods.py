@@ -91,8 +91,11 @@ class Pods:
         return machine is not None and not machine.is_simulated
 
     def runs_code(self, pod: Object) -> bool:
-        """Test whether a pod is real or runs a Python program, instead of following a script."""
-        return self.runs_program(pod) or self.is_real(pod)
+        """Test whether a pod is real, may become real, or runs a Python program."""
+        if self.runs_program(pod) or self.is_real(pod):
+            return True
+        nodes = (machine for name, machine in self._machines.items() if name.startswith("node/"))
+        return not pod["spec"].get("nodeName") and any(not node.is_simulated for node in nodes)
 
     def running(self, machine: Machine | None, uid: str) -> dict[str, str]:
         """Map the names of a pod's running containers to their IDs.

@@ -27,8 +27,10 @@ def volume_obstacle(fault: Fault, pod: Object, machines: Mapping[str, Machine]) 
         return "its node uses a CRI runtime, is down, or runs in another process"
     provisioners = _provisioners(pod, machines)
     if isinstance(fault, DiskCorrupt):
-        has_claim = not provisioners.isdisjoint(NODE_PROVISIONERS)
-        return "" if has_claim else "it has no PersistentVolumeClaim of a built-in provisioner"
+        if provisioners.isdisjoint(NODE_PROVISIONERS):
+            return "it has no PersistentVolumeClaim of a built-in provisioner"
+        has_file = runtime.can_corrupt_file(pod["metadata"]["uid"], fault.path)
+        return "" if has_file else f"no file with data on its claims matches {fault.path!r}"
     if FUSE_PROVISIONER in provisioners or (
         DISK_PROVISIONER in provisioners and disks_unavailable()
     ):

@@ -249,11 +249,30 @@ def test_corruption_changes_exactly_the_bytes_that_it_names(site: Site, provisio
         assert site.exec("db", "cmp -l /data/log /data/copy").split()[::3] == [str(loss.offset + 1)]
 
 
+def test_corruption_makes_no_other_file_durable(site: Site):
+    pod = claim(site)
+    site.running("db", SLEEP, MOUNT, f"{VOLUME}, restartPolicy: Always")
+    site.exec("db", "cd /data; touch other; echo data > log; echo unsynced > other")
+    inject(site, faults.DiskCorrupt(pod, path="*/log"))
+    await_restart(site)
+    losses = inject(site, faults.Crash("node/node-1")).losses
+    assert [(loss.path, loss.kind) for loss in losses] == [("/data/other", "write")]
+
+
+def test_pod_that_has_no_node_yet_is_not_called_scripted(site: Site):
+    pod = claim(site)
+    site.pod("db", SLEEP, MOUNT, VOLUME + ", nodeSelector: {a: b}")
+    assert inject(site, faults.DiskFull(pod)).warnings == []
+
+
 def test_pod_without_such_a_volume_is_refused_with_the_remedy(site: Site):
     pod = claim(site, "local")
     site.running("db", SLEEP, MOUNT, VOLUME)
     with pytest.raises(faults.UnsupportedFault, match=r"provisioner kube-actors\.io/fuse"):
         inject(site, faults.DiskFull(pod))
+    with pytest.raises(faults.UnsupportedFault, match="no file with data"):
+        inject(site, faults.DiskCorrupt(pod))
+    site.exec("db", "truncate -s 9 /data/zeros")
     handle = inject(site, faults.DiskCorrupt(pod))
     site.running("successor", SLEEP, MOUNT, VOLUME)
     assert (handle.affected, handle.losses) == (0, [])

@@ -5,6 +5,7 @@ namespace of the mount. The server ends when the node closes the connection.
 
 The node's messages:
     ``("write back",)``: make everything durable.
+    ``("sync", path)``: make one file durable.
     ``("cut power", seed)``: undo unsynced changes, send each ``("lost", *Undone)``, and end.
     ``("intercept", is_on)``: begin or stop asking about each operation. The server answers
     ``("open files", paths)``, because the kernel may have cached their pages.

@@ -97,6 +97,8 @@ class Server:
         """Carry out a message of the node, and return whether to go on."""
         if order == "write back":
             self._journal.sync_all()
+        elif order == "sync":
+            self._journal.sync(*arguments)
         elif order == "intercept":
             self._intercept(*arguments)
         elif order == "effect" and (request := self._held.pop(arguments[0], None)):

@@ -84,12 +84,12 @@ class FuseVolume:
             self._channel.send("write back")
 
     def stored_files(self) -> Path:
-        """Return the directory with the files, none of whose changes can be undone from now on."""
-        self._channel.send("write back")
+        """Return the path at which this process sees the files."""
         return self._place
 
-    def files_changed(self) -> None:
-        """Have the kernel drop its cached attributes, after a change of ``stored_files``."""
+    def file_changed(self, path: str) -> None:
+        """Keep a change in ``stored_files`` from being undone, and drop the cached attributes."""
+        self._channel.send("sync", path)
         self._channel.send("intercept", self._faults is not None)
 
     def cut_power(self, seed: str) -> list[Undone]:

@@ -1,7 +1,7 @@
 """The claims of one node: which file system each gets, who uses it, and what faults do to it."""
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
@@ -32,6 +32,15 @@ class _Corruption(NamedTuple):
     random: Random
     report: Callable[[FileLoss | None], None]
     users: Mapping[Path, list[VolumeUser]]
+
+
+class _File(NamedTuple):
+    """The file ``path`` of the volume ``place``, which this process sees at ``stored``."""
+
+    stored: Path
+    place: Path
+    path: str
+    user: VolumeUser
 
 
 class DiskVolumes:
@@ -127,6 +136,13 @@ class DiskVolumes:
         ]
         return [loss for loss in losses if loss]
 
+    def can_corrupt(self, pod_uid: str, pattern: str) -> bool:
+        """Check whether a file of a pod's claims has data, and matches a glob. It blocks."""
+        with suppress(OSError):
+            files = self._files(self._users_in(pod_uid), pattern)
+            return any(found.stored.stat().st_size for found in files)
+        return False
+
     def corrupt(
         self,
         pod_uid: str,
@@ -135,43 +151,41 @@ class DiskVolumes:
         report: Callable[[FileLoss | None], None],
     ) -> None:
         """Damage a file of a pod's claims before a container next starts on one of them."""
-        own = {
-            place: found
+        self._corruptions.append(_Corruption(fault, random, report, self._users_in(pod_uid)))
+
+    def _users_in(self, pod_uid: str) -> dict[Path, list[VolumeUser]]:
+        return {
+            place: own
             for place, users in self._users.items()
-            if (found := [user for user in users if user.pod_uid == pod_uid])
+            if (own := [user for user in users if user.pod_uid == pod_uid])
         }
-        self._corruptions.append(_Corruption(fault, random, report, own))
+
+    def _files(self, users: Mapping[Path, list[VolumeUser]], pattern: str) -> Iterator[_File]:
+        """Yield the files whose path in one of the containers matches a glob. Raises OSError."""
+        for place, own in users.items():
+            root = volume.stored_files() if (volume := self._attached.get(place)) else place
+            for stored in regular_files(root):
+                path = str(stored).removeprefix(str(root))
+                for user in own:
+                    if (seen := user.sees(path)) and fnmatchcase(
+                        seen, pattern.replace("/**/", "/*")
+                    ):
+                        yield _File(stored, place, path, user)
 
     async def _corrupt(self, corruption: _Corruption) -> None:
-        volumes = {place: self._attached.get(place) for place in corruption.users}
-        roots = {
-            place: volume.stored_files() if volume else place for place, volume in volumes.items()
-        }
-        loss = None
+        fault, loss = corruption.fault, None
         with suppress(OSError):
-            loss = await run_in_thread(partial(_damage, roots, corruption))
-        for volume in volumes.values():
-            if isinstance(volume, FuseVolume):
-                volume.files_changed()
+            found = await run_in_thread(list, self._files(corruption.users, fault.path))
+            files = {file.stored: file for file in found}
+            damage = partial(damage_file, files, corruption.random, truncate=fault.truncate)
+            if undone := await run_in_thread(damage):
+                file = files[Path(undone.path)]
+                if isinstance(volume := self._attached.get(file.place), FuseVolume):
+                    volume.file_changed(file.path)
+                loss = loss_of(undone._replace(path=file.path), [file.user])
         corruption.report(loss)
 
     def close(self) -> None:
         """Let go of the loop devices, and end the servers."""
         while self._attached:
             self._attached.popitem()[1].close()
-
-
-def _damage(roots: Mapping[Path, Path], corruption: _Corruption) -> FileLoss | None:
-    """Damage one matching file below ``roots``, which has each volume's files. Raises OSError."""
-    pattern, candidates = corruption.fault.path.replace("/**/", "/*"), {}
-    for place, root in roots.items():
-        for file in regular_files(root):
-            path = str(file).removeprefix(str(root))
-            for user in corruption.users[place]:
-                if fnmatchcase(user.sees(path) or "", pattern) and user.sees(path):
-                    candidates[file] = (path, user)
-    undone = damage_file(candidates, corruption.random, truncate=corruption.fault.truncate)
-    if undone is None:
-        return None
-    path, user = candidates[Path(undone.path)]
-    return loss_of(undone._replace(path=path), [user])
