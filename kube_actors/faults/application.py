@@ -327,20 +327,5 @@ class IoMistake(IoFault):
         return ("read", "write")
 
 
-@register("disk-corrupt", "disk", _PODS, _CLUSTER, lasting=False)
-@frozen
-class DiskCorrupt(TargetedFault):
-    """Kill a real pod's containers, and flip a bit in a file of its claims before they restart."""
-
-    path: str = field(default="*", kw_only=True, metadata=about("A glob of the absolute path."))
-    truncate: bool = field(
-        default=False, kw_only=True, metadata=about("Cut off the end of the file instead.")
-    )
-
-    def __attrs_post_init__(self) -> None:
-        TargetedFault.__attrs_post_init__(self)
-        _require(self, "path", r"[/*].*", "an absolute path or a glob, such as /data/*.log")
-
-
 BUILTIN_FAULTS: Final = tuple(CATALOGUE)
 """The names of the faults of a cluster, which are the first to be registered."""

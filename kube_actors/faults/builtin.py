@@ -229,6 +229,23 @@ class DiskLoss(TargetedFault):
     """Delete a store member's data and restart it; healing rebuilds it from the others."""
 
 
+@register("disk-corrupt", "disk", _PODS, ("cluster",), lasting=False)
+@frozen
+class DiskCorrupt(TargetedFault):
+    """Kill a real pod's containers, and flip a bit in a file of its claims before they restart."""
+
+    path: str = field(default="*", kw_only=True, metadata=about("A glob of the absolute path."))
+    truncate: bool = field(
+        default=False, kw_only=True, metadata=about("Cut off the end of the file instead.")
+    )
+
+    def __attrs_post_init__(self) -> None:
+        TargetedFault.__attrs_post_init__(self)
+        if not (isinstance(self.path, str) and self.path.startswith(("/", "*"))):
+            expected = "an absolute path or a glob, such as /data/*.log"
+            raise Malformed("path", f"expected {expected}, got {self.path!r}")
+
+
 @register("clock-skew", "clock", (*_MACHINES, "pod"), _NOT_STORE)
 @frozen
 class ClockSkew(TargetedFault):

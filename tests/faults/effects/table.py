@@ -34,7 +34,7 @@ FIELDS = {
     "http-delay": {"delay_s": 2},
     "http-replace": {"phase": "response", "body": "replaced"},
     "http-patch": {"phase": "response", "body": '{"patched": 1}'},
-    "io-delay": {"delay_s": 1},
+    "io-delay": {"delay_s": 1, "methods": "write"},
     "io-error": {"errno": 13},
     "io-attributes": {"attributes": "size=99"},
 }
