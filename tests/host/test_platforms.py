@@ -22,6 +22,7 @@ LINUX_ONLY = (
     "network/holder.py",
     "node/runtimes/process/",
     "node/runtimes/oci/",
+    "simulation/files/fuse/",
     "simulation/processes/shim/",
     "operators/runners/namespace_init.py",
 )
