@@ -7,8 +7,8 @@ from contextlib import suppress
 from kube_actors.host.time_skipping import kernel_times, ptrace, readings, seccomp
 from kube_actors.host.time_skipping.cycle_counter import CycleCounters
 from kube_actors.host.time_skipping.descriptors import Descriptors
-from kube_actors.host.time_skipping.file_servers import FileServers
 from kube_actors.host.time_skipping.file_times import STATS, FileTimes
+from kube_actors.host.time_skipping.fuse_servers import FileServers
 from kube_actors.host.time_skipping.leak_checks import LeakChecks
 from kube_actors.host.time_skipping.processes import Process, SharedClock, field, read_file
 from kube_actors.host.time_skipping.start_times import StartTimes
