@@ -77,7 +77,7 @@ class RealVolumes:
         self.tasks: TaskGroup | None = None
 
     def reseed(self, seed: int) -> None:
-        """Draw as if this had been the seed from the start."""
+        """Restart the random choices of disk and I/O faults from ``seed``."""
         self._random.seed(f"{seed}/volumes")
 
     def apply(self) -> None:

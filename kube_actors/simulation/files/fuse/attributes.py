@@ -16,7 +16,7 @@ _EXTENDED_PREFIX: Final = "user."
 
 
 class Attributes:
-    """Each public method answers the request of its name, or raises OSError.
+    """Answers the FUSE requests for attributes, one method for each. Failures raise OSError.
 
     Attributes:
         cache_s: For how long the kernel may keep the attributes that it is told.

@@ -20,7 +20,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Contents:
-    """Each public method but ``truncate`` answers the request of its name, or raises OSError."""
+    """Answers the FUSE requests for a file's data, one method for each. Failures raise OSError."""
 
     def __init__(self, tree: Tree, journal: Journal, capacity_bytes: int) -> None:
         self._tree, self._journal, self._capacity_bytes = tree, journal, capacity_bytes

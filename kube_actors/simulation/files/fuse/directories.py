@@ -20,7 +20,7 @@ _CREATE_BYTES: Final = 16
 
 
 class Directories:
-    """Each public method answers the request of its name, or raises OSError.
+    """Answers the FUSE requests for directories, one method for each. Failures raise OSError.
 
     The kernel has checked the caller's permissions, and has applied its umask.
     """

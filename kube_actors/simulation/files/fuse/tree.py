@@ -60,7 +60,7 @@ class Node:
 
     @property
     def location(self) -> str:
-        """A path at which this process finds the file. Raises OSError."""
+        """The server's own path to the stored file, even after its removal. Raises OSError."""
         return f"/proc/self/fd/{self.remnant}" if self.remnant >= 0 else f".{self.existing_path()}"
 
     @property

@@ -1,4 +1,4 @@
-"""Seeded random file operations on a real directory, which also tell a model what they did."""
+"""Runs seeded random file operations on a real directory, and records each in the model."""
 
 import ctypes
 import errno
@@ -296,7 +296,7 @@ class Operations:
         return _summary(os.fstat(self._file(stat.S_IFREG, stat.S_IFDIR, stat.S_IFIFO).descriptor))
 
     def _do_lock(self) -> None:
-        """Take a lock that belongs to an open file, so that those of one process can conflict."""
+        """Lock through an open file, so that two locks of the same process can conflict."""
         descriptor = self._file().descriptor
         if self._pick("flock", "fcntl") == "flock":
             kind = self._pick(fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_UN)
