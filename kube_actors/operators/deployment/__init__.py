@@ -8,7 +8,12 @@ run.
 
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
 from kube_actors.operators.deployment.dependencies import with_dependencies
-from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
+from kube_actors.operators.deployment.deployment import (
+    AmbiguousWorkload,
+    Deployment,
+    read_deployment,
+    with_namespaces,
+)
 from kube_actors.operators.deployment.hooks import is_hook_workload
 from kube_actors.operators.deployment.pod import Pod
 from kube_actors.operators.deployment.rendering import (
@@ -24,6 +29,7 @@ from kube_actors.operators.deployment.values import setting_value
 __all__ = [
     "default_values",
     "setting_value",
+    "AmbiguousWorkload",
     "Deployment",
     "Pod",
     "defined_kinds",

@@ -64,6 +64,17 @@ class Deployment:
         return f"{self.namespace}/{self.pod['spec']['serviceAccountName']}" if self.pod else ""
 
 
+class AmbiguousWorkload(ValueError):
+    """Several workloads may be the operator. ``names`` lists all those of the manifests."""
+
+    def __init__(self, names: Sequence[str]) -> None:
+        super().__init__(names)
+        self.names = names
+
+    def __str__(self) -> str:
+        return f"which of {', '.join(self.names)} is the operator? Name it with --deployment"
+
+
 @checked
 def read_deployment(
     source: str | Path | Object | Iterable[Any],
@@ -195,13 +206,14 @@ def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
     candidates = [
         obj for obj in objects if obj["kind"] in _WORKLOADS and obj["apiVersion"] == "apps/v1"
     ]
-    names = ", ".join(workload["metadata"].get("name", "") for workload in candidates) or "none"
+    names = [workload["metadata"].get("name", "") for workload in candidates]
     if name:
         candidates = [
             workload for workload in candidates if workload["metadata"].get("name") == name
         ]
         if not candidates:
-            raise ValueError(f"there is no Deployment {name!r}; the manifests have: {names}")
+            present = ", ".join(names) or "none"
+            raise ValueError(f"there is no Deployment {name!r}; the manifests have: {present}")
     subjects = (
         subject
         for obj in objects
@@ -223,7 +235,7 @@ def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
         if preferred := list(filter(is_preferred, candidates)):
             candidates = preferred
     if len(candidates) > 1:
-        raise ValueError(f"which of {names} is the operator? Name it with --deployment")
+        raise AmbiguousWorkload(names)
     return candidates[0] if candidates else None
 
 
