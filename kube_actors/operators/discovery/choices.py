@@ -1,7 +1,9 @@
 """Ranks the options that a repository offers for those that the user has not given."""
 
 import re
+import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, cached_property
 from itertools import islice
 from pathlib import Path
@@ -16,12 +18,14 @@ from kube_actors.operators.discovery.inputs import Inputs, inline, input_options
 from kube_actors.operators.discovery.installation import (
     find_definitions,
     find_installations,
+    has_roles,
     missing_access,
 )
 from kube_actors.operators.discovery.observation import Observation, Watch, served_kinds
 from kube_actors.operators.discovery.program import find_programs, watched_namespace
-from kube_actors.operators.discovery.python import to_process
+from kube_actors.operators.discovery.python import find_environments, to_process
 from kube_actors.operators.discovery.repository import (
+    DOCKERFILE,
     Choice,
     NotDiscovered,
     Repository,
@@ -31,7 +35,8 @@ from kube_actors.operators.plan import has_custom_group
 
 _INSTALLATIONS_MAX, _PROGRAMS_MAX = 3, 4
 _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
-_NEED_INSTALLATION = {"values", "set", "namespace", "deployment", "no-args", "host-network"}
+_LISTS, _NAMES = ("from", "values", "set"), ("namespace", "deployment")
+_NEED_INSTALLATION = {"values", "set", *_NAMES, "no-args", "host-network"}
 _SANDBOX = Choice("sandbox", True, "it is a guess; --no-sandbox lets it reach this machine")
 
 
@@ -51,9 +56,8 @@ class Candidate:
 
     @property
     def has_roles(self) -> bool:
-        """True if its installation binds any role."""
-        objects = self.deployment.objects if self.deployment else ()
-        return any(obj["kind"].endswith("RoleBinding") for obj in objects)
+        """True if its installation has a role or a binding."""
+        return self.deployment is not None and has_roles(self.deployment)
 
     def __str__(self) -> str:
         programs = [c.value for c in self.program if c.option in ("python", "operator")]
@@ -108,7 +112,8 @@ class Candidates:
             elif deployment:
                 rendered = list(filter(defined_kinds, deployment.objects))
             if given.keys() & {"python", "operator"}:
-                yield Candidate(installation, [], extras, deployment)
+                for program in self._of_named_program(deployment):
+                    yield Candidate(installation, program, extras, deployment)
                 continue
             if "sandbox" not in given:
                 extras.append(_SANDBOX)
@@ -116,9 +121,41 @@ class Candidates:
                 for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
                     has_program = True
                     yield Candidate(installation, program, extras, deployment)
-            except NotDiscovered:
+            except NotDiscovered as error:
                 if not has_program:
-                    raise
+                    advice = self.image_advice(Candidate(installation, [], [], deployment))
+                    raise NotDiscovered(f"{error}\n{advice}") from None
+
+    def image_advice(self, candidate: Candidate) -> str:
+        """Return the commands that test the image of a candidate whose source does not run."""
+        pod = candidate.deployment.pod if candidate.deployment else None
+        image = pod["spec"]["containers"][0].get("image", "") if pod else ""
+        options = [choice[:2] for choice in candidate.installation if pod]
+        options += [(name, each) for name in _LISTS for each in self.given.get(name, ())]
+        options += [(name, self.given[name]) for name in _NAMES if name in self.given]
+        words = [word for name, value in options for word in (f"--{name}", str(value))]
+        words = words if "--from" in words else ["--from", "CHART", *words]
+        commands = [["kube-actors", "test", *words, "--runtime", "oci", "--operator-image"]]
+        if files := self.repository.named(DOCKERFILE):
+            file = [] if Path("Dockerfile") in files else ["-f", files[0].as_posix()]
+            tag = image.partition("@")[0] or "IMAGE"
+            commands.insert(0, ["docker", "build", "-t", tag, *file, "."])
+        heading = f"To test the operator's image {image}".strip() + " instead:"
+        return "\n  ".join([heading, *map(shlex.join, commands)])
+
+    def _of_named_program(self, deployment: Deployment | None) -> list[list[Choice]]:
+        """List the sets of options that go with the user's program; the last one is empty."""
+        option = "python" if "python" in self.given else "operator"
+        found: list[list[Choice]] = []
+        with suppress(NotDiscovered):
+            found = [
+                [choice for choice in program if choice.option not in (option, "build")]
+                for program in find_programs(self.repository, deployment)
+                if (option, self.given[option]) in (choice[:2] for choice in program)
+            ]
+        if option == "python" and not found and "interpreter" not in self.given:
+            found = find_environments(self.repository)
+        return [*filter(None, found), []]
 
     @cached_property
     def definitions(self) -> list[tuple[Choice, list[Object]]]:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from kube_actors.api import Object, StatusError
 from kube_actors.operators.deployment import (
+    AmbiguousWorkload,
     Deployment,
     defined_kinds,
     find_chart,
@@ -79,12 +80,19 @@ def _has_own_image(repository: Repository, source: Path) -> bool:
     return bool(re.search(rf"""(image|repository)"?: ["']?{_own_image(repository)}""", text))
 
 
+def has_roles(deployment: Deployment) -> bool:
+    """Check whether an installation has a role or a binding."""
+    return any(re.fullmatch("(Cluster)?Role(Binding)?", obj["kind"]) for obj in deployment.objects)
+
+
 def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
     """Return the service account that an installation lacks, and a binding to all permissions.
 
-    There is no binding if the installation has any, as a mistake in it must not be hidden. Only an
+    An installation with roles gets neither, as a mistake in its roles must not be hidden. Only an
     example may leave it to the reader to put its roles to use.
     """
+    if has_roles(deployment) and not is_example:
+        return []
     namespace, _, name = deployment.account.partition("/")
     subject = {"kind": "ServiceAccount", "name": name, "namespace": namespace}
     group = "rbac.authorization.k8s.io"
@@ -92,8 +100,7 @@ def missing_access(deployment: Deployment, *, is_example: bool) -> list[Object]:
     objects = []
     if ("ServiceAccount", name) not in present:
         objects.append(minimal("v1", "ServiceAccount", {"name": name, "namespace": namespace}))
-    has_roles = any(kind.endswith("RoleBinding") for kind, _ in present)
-    if not (_bound_namespaces(deployment) if is_example else has_roles):
+    if not _bound_namespaces(deployment):
         binding = minimal(f"{group}/v1", "ClusterRoleBinding", {"name": "kube-actors:operator"})
         role = {"apiGroup": group, "kind": "ClusterRole", "name": "cluster-admin"}
         objects.append(binding | {"roleRef": role, "subjects": [subject]})
@@ -106,11 +113,10 @@ def _renderable(
     """Yield the options with the values that a chart requires, once for each likely workload."""
     try:
         read(choices)
+    except AmbiguousWorkload as error:
+        for name in sorted(error.names, key=lambda name: not _OPERATOR.search(name)):
+            yield [*choices, Choice("deployment", name, "one of several")]
     except ValueError as error:
-        if names := re.match("which of (.*) is the operator", str(error)):
-            for name in sorted(names[1].split(", "), key=lambda name: not _OPERATOR.search(name)):
-                yield [*choices, Choice("deployment", name, "one of several")]
-            return
         value = _required_value(repository, Path(str(choices[0].value)), str(error))
         if value is None or value in choices:
             raise
@@ -168,8 +174,8 @@ def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
     def is_near(path: Path) -> bool:
         if is_auxiliary(path) and not is_auxiliary(workload):
             return False
-        has_roles = path.parent == workload.parent.parent / "rbac"
-        return has_roles or path.is_relative_to(workload.parent)
+        is_role = path.parent == workload.parent.parent / "rbac"
+        return is_role or path.is_relative_to(workload.parent)
 
     chosen = [workload]
     known = names(workload)

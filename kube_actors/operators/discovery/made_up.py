@@ -13,6 +13,8 @@ from kube_actors.operators.scenarios import required_of
 NAME = "sample"
 """Too short for the check that no value of a Secret is logged, which would find it everywhere."""
 
+_DATE = {"required": ["day"], "properties": {"day": {"type": "string", "format": "date"}}}
+_YEAR, _PAST_YEAR = required_of(_DATE)["day"][:4], "2020"
 _LABELS = {"app": NAME}
 _POD = {"containers": [{"name": "main", "image": "example/alpha:1"}]}
 _WORKLOAD = {
@@ -88,7 +90,10 @@ def value_for(name: str) -> str:
 
 
 def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
-    """Yield custom resources: with the required fields, with all plain ones, and with all."""
+    """Yield custom resources: with the required fields, with all plain ones, and with all.
+
+    Each comes first with dates in the past, since no run lasts until a job is due in some years.
+    """
     schema = schema_of(api_version, crd)
     spec = (schema.get("properties") or {}).get("spec") or {}
     fields = {
@@ -103,9 +108,9 @@ def from_schema(api_version: str, kind: str, crd: Object) -> Iterator[Object]:
         body = required_of(schema)
         if spec:
             body["spec"] = required_of(spec | {"required": [*(spec.get("required") or ()), *more]})
-        yield (
-            head | _with_real_kinds(body) | head
-        )  # The head's keys come first, and its values win.
+        # The head's keys come first, and its values win.
+        later, due = (head | _plausible(body, year) | head for year in (_YEAR, _PAST_YEAR))
+        yield from [due] if due == later else [due, later]
 
 
 def schema_of(api_version: str, crd: Object) -> Object:
@@ -116,14 +121,16 @@ def schema_of(api_version: str, crd: Object) -> Object:
     ) or {}
 
 
-def _with_real_kinds(value: Any) -> Any:
-    """Let the made-up references to other objects name a Deployment."""
+def _plausible(value: Any, year: str) -> Any:
+    """Let the made-up references name a Deployment, and move the made-up dates to a year."""
+    if isinstance(value, str):
+        return re.sub(rf"^{_YEAR}(?=-\d\d-\d\d)", year, value)
     if isinstance(value, list):
-        return list(map(_with_real_kinds, value))
+        return [_plausible(item, year) for item in value]
     if not isinstance(value, dict):
         return value
     real = {"apiVersion": "apps/v1", "kind": "Deployment"} if value.get("kind") == "alpha" else {}
-    return {name: real.get(name) or _with_real_kinds(child) for name, child in value.items()}
+    return {name: real.get(name) or _plausible(child, year) for name, child in value.items()}
 
 
 def mended(value: Any, schema: Object, path: Sequence[str]) -> Any:

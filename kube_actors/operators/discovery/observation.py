@@ -8,6 +8,7 @@ from typing import NamedTuple
 from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
+from kube_actors.faults import Traced
 from kube_actors.operators.deployment import defined_kinds
 from kube_actors.operators.judge import (
     Sign,
@@ -135,14 +136,19 @@ def work_in(record: Record) -> list[Work]:
     return sorted(work, key=lambda each: each.is_status)
 
 
+def denied_requests(record: Record) -> list[Traced]:
+    """Return the forbidden requests, without bookkeeping and probes for CRDs."""
+    denied = (line for line in record.lines if line.code == 403 and line.resource not in NOISE)
+    return [line for line in denied if not _PROBE.fullmatch(line.about)]
+
+
 def assess(record: Record) -> Reaction:
     """Grade the part of a run that followed one input."""
     work = work_in(record)
     step = record.moments[-1].step if record.moments else 0
     goals = [unmet for unmet in unmet_goals(record, step) if unmet.sign is not Sign.NO_WRITE]
     violations = [violation.text for violation in record.violations.values()]
-    forbidden = [line for line in record.lines if line.code == 403 and line.resource not in NOISE]
-    forbidden = [line for line in forbidden if not _PROBE.fullmatch(line.about)]
+    forbidden = denied_requests(record)
     denials = [f"`{line.about}` is forbidden to it" for line in forbidden[:1]]
     if work and not work[0].is_status:
         blocked = list(filter(_is_stuck, goals))

@@ -13,6 +13,7 @@ from kube_actors.operators.discovery.go import find_go_programs
 from kube_actors.operators.discovery.languages import find_other_programs
 from kube_actors.operators.discovery.layout import Layout, copy_options
 from kube_actors.operators.discovery.repository import (
+    DOCKERFILE,
     Choice,
     NotDiscovered,
     Repository,
@@ -200,7 +201,7 @@ def _layouts(repository: Repository, container: Object, env: Mapping[str, str]) 
             not re.search("operator|controller|manager", f"{path} {repository.text(path)}"),
         )
 
-    paths = sorted(repository.named(r"(.*\.)?(Docker|Container)file([.-].*)?"), key=rank)
+    paths = sorted(repository.named(DOCKERFILE), key=rank)
     images = [(read_dockerfile(repository.text(path)) or Stage(), path.parent) for path in paths]
     for image, context in [*images, (Stage(), Path())]:
         image.working_dir = container.get("workingDir") or image.working_dir or "/"

@@ -182,10 +182,12 @@ def find_environments(repository: Repository) -> list[list[Choice]]:
     """List the options for the repository's virtual environments, or else for the active one."""
     projects = repository.named(rf"{_PROJECT}|requirements\.txt")
     folders = dict.fromkeys([Path(), *(path.parent for path in projects)])
+    markers = [path for folder in folders for path in sorted(folder.glob("*/pyvenv.cfg"))]
+    among_source = repository.named(r"pyvenv\.cfg")  # Often committed without its environment.
     own = [
         [Choice("interpreter", marker.parent.as_posix(), "the repository's environment")]
-        for folder in folders
-        for marker in sorted(folder.glob("*/pyvenv.cfg"))
+        for marker in dict.fromkeys([*markers, *among_source])
+        if marker not in among_source or (marker.parent / "bin/python").exists()
     ]
     active = os.environ.get("VIRTUAL_ENV")
     return own[:2] or [[Choice("interpreter", active, "the active environment")] if active else []]

@@ -3,6 +3,7 @@
 import os
 import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from attrs import evolve
 from kube_actors.api import Object
 from kube_actors.operators.deployment import defined_kinds, with_namespaces
 from kube_actors.operators.discovery import made_up
+from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import Input, Inputs, fitted, inline, with_metadata
 from kube_actors.operators.discovery.installation import CRD
 from kube_actors.operators.discovery.observation import (
@@ -60,7 +62,7 @@ _NO_DEPENDENCY = re.compile(
 
 
 def repair_input(
-    tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs
+    tried: Input, reaction: Reaction, seen: Observation, inputs: Inputs, defects: Defects
 ) -> Input | None:
     """Return an input with what it lacked in a trial, if that can be told."""
     main = tried.main
@@ -89,9 +91,13 @@ def repair_input(
     present = set(map(_name, tried.objects))
     existing = present.union(map(_name, reaction.record.end.values()))
     # The repository's own objects come first: the operator may make the missing ones from them.
-    added = [obj for obj in _referenced(main, seen, inputs) if _name(obj) not in existing][
-        :3
-    ] or added
+    referenced = [obj for obj in _referenced(main, seen, inputs) if _name(obj) not in existing]
+    # The stored object has the defaults of its schema, and names are often derived from its own.
+    stored = [obj.get("spec") for obj in reaction.record.end.values() if _name(obj) == _name(main)]
+    named = {text.rpartition("/")[2] for _, text in _strings([*tried.objects, *stored])}
+    named |= {missing.name for missing in absent if main["metadata"]["name"] in missing.name}
+    allows = partial(defects.allows_object, record=reaction.record, of_input=named)
+    added = list(filter(allows, referenced))[:3] or list(filter(allows, added))
     if main["kind"] == "PersistentVolumeClaim":
         added.append(made_up.consumer(main))
     new = {_name(obj): obj for obj in reversed(added) if _name(obj) not in present}

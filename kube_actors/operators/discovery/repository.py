@@ -12,6 +12,7 @@ from typing import NamedTuple
 from kube_actors.api import Object
 from kube_actors.serialization import InputError, parse_documents, read_text
 
+DOCKERFILE = r"(.*\.)?(Docker|Container)file([.-].*)?"
 _FILES_MAX, _DEPTH_MAX = 50_000, 8
 _SKIPPED = ("vendor", "node_modules", "third_party", "site-packages", "__pycache__")
 _OTHER_SOURCES = (".js", ".mjs", ".ts", ".rs", ".java", ".kt", ".cs", ".rb", ".php", ".sh")
@@ -122,7 +123,9 @@ def _text(path: Path) -> str:
 
 def _walk() -> Iterator[Path]:
     for folder, folders, names in os.walk("."):
-        if "pyvenv.cfg" in names or len(Path(folder).parts) > _DEPTH_MAX:
+        # `python -m venv .` puts an environment among the files of a project.
+        visible = {name for name in names if name[0] != "."} - {"CACHEDIR.TAG"}
+        if (folder != "." and visible == {"pyvenv.cfg"}) or len(Path(folder).parts) > _DEPTH_MAX:
             folders.clear()
             continue
         folders[:] = sorted(name for name in folders if name[0] != "." and name not in _SKIPPED)

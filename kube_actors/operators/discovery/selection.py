@@ -12,8 +12,15 @@ from attrs import evolve
 from kube_actors.api import StatusError
 from kube_actors.operators.discovery import repairs
 from kube_actors.operators.discovery.choices import Candidate, Candidates, no_installation
+from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.inputs import Input, input_options
-from kube_actors.operators.discovery.observation import Grade, Observation, Reaction, assess
+from kube_actors.operators.discovery.observation import (
+    Grade,
+    Observation,
+    Reaction,
+    assess,
+    denied_requests,
+)
 from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
@@ -83,6 +90,8 @@ class Selection:
         self._results: list[_Result] = []
         self._lacking: tuple[str, _Result] | None = None
         """A missing dependency, with the result that shows it."""
+        self._defective: _InputSearch | None = None
+        """The search that has shown an error of an installation."""
 
     def choose(self) -> list[Choice]:
         """Return the options with which the operator works; or starts, if it needs no inputs.
@@ -124,13 +133,16 @@ class Selection:
             raise no_installation(errors)
         best = self._best()
         choices = [*best.candidate.choices, *best.inputs]
+        notes = list(self._defective.defects.found) if self._defective else []
+        if best.grade is None:
+            notes.append(self._candidates.image_advice(self._results[0].candidate))
         if best.grade is None and self._lacking:
             name, result = self._lacking
             advice = f"its dependency {name} is missing, so no other program is tried: install it"
-            raise NothingWorks(f"{result.text}\n{advice}", result.candidate.choices)
+            raise NothingWorks("\n".join([result.text, advice, *notes]), result.candidate.choices)
         if not is_lenient and (best.grade is None or best.grade < Grade.UNFINISHED):
             prefix = "" if best.grade is None else "the operator starts, but does no real work: "
-            raise NothingWorks(prefix + best.text, choices)
+            raise NothingWorks("\n".join([prefix + best.text, *notes]), choices)
         if best.grade is Grade.UNFINISHED:
             self._show(f"nothing lets it finish; going on {shorten(best.text, _LINE_MAX)}")
         return choices
@@ -148,10 +160,14 @@ class Selection:
         )
 
     def _is_promising(self, candidate: Candidate) -> bool:
-        """Skip other programs once one has reacted, and never hide a missing permission.
+        """Skip other programs once one has reacted, and never hide an error of the manifests.
 
         After a missing dependency, only the same program in another environment is tried.
         """
+        if self._defective:
+            is_other = candidate.deployment is not self._defective.candidate.deployment
+            if self._defective.is_denied or (is_other and not candidate.has_roles):
+                return False
         if self._lacking:
             tried = [_environment(result.candidate) for result in self._results]
             is_same = _module(candidate) == _module(self._lacking[1].candidate)
@@ -198,6 +214,9 @@ class Selection:
                     search = _InputSearch(self._candidates, process, self._show)
                     continue
                 break
+            for defect in search.defects.found:
+                self._show(f"  {defect}")
+                self._defective = search
             result = _Result(None, failure, candidate) if failure else search.result()
             if search.repairs:
                 self._show(f"  again with {', '.join(map(_describe, search.repairs))}")
@@ -239,8 +258,11 @@ class Selection:
                 summary = f"it logs {logged.text}; {summary}"
         self._show(f"  {shorten(summary, _LINE_MAX)}")
         if test:
-            search.propose(repairs.missing_definitions(record, self._candidates.repository))
-            search.propose(repairs.repair_start(summary, record, test, self._candidates.inputs))
+            search.note_denials(record)
+            search.propose_definitions(record)
+            search.propose(
+                repairs.repair_start(summary, record, test, self._candidates.inputs), record
+            )
         return failure
 
 
@@ -273,6 +295,8 @@ class _InputSearch:
     Attributes:
         repairs: The options without which further inputs are not worth trying.
         is_finished: False while there are inputs left, as when one has ended a trial.
+        defects: The errors of the installation, for which nothing is supplied.
+        is_denied: True once an input needs a permission that the roles lack. That input is kept.
     """
 
     def __init__(
@@ -280,7 +304,8 @@ class _InputSearch:
     ) -> None:
         self.candidate = candidate
         self.repairs: list[Choice] = []
-        self.is_finished = False
+        self.is_finished = self.is_denied = False
+        self.defects = Defects(candidate.deployment, candidates.inputs)
         self._candidates = candidates
         self._show = show
         self._tried: list[tuple[Input, Reaction]] = []
@@ -289,25 +314,34 @@ class _InputSearch:
         self._seen: Observation | None = None
         self._start: Reaction | None = None
 
-    def propose(self, choices: Iterator[Choice]) -> None:
-        """Add those repairs that are new, and that override no variable of the user or the pod."""
-        variables = tuple(
-            f"{text.partition('=')[0]}=" for text in self._candidates.given.get("env", ())
-        )
-        if (deployment := self.candidate.deployment) and deployment.pod:
-            env = deployment.pod["spec"]["containers"][0].get("env") or ()
-            names = {each.get("name") for each in env if each.get("value") or "valueFrom" in each}
-            variables += tuple(f"{name}=" for name in names - {"PYTHONPATH", "ENABLE_WEBHOOKS"})
+    def propose(self, choices: Iterator[Choice], record: Record) -> None:
+        """Add the new repairs that override no variable of the user, and hide no defect."""
+        given = self._candidates.given.get("env", ())
+        variables = tuple(f"{text.partition('=')[0]}=" for text in given)
         for choice in choices:
             known = [each[:2] for each in (*self.candidate.choices, *self.repairs)]
-            if choice[:2] not in known and not str(choice.value).startswith(variables):
+            is_new = choice[:2] not in known and not str(choice.value).startswith(variables)
+            if is_new and self.defects.allows_option(choice, record):
                 self.repairs.append(choice)
+
+    def propose_definitions(self, record: Record) -> None:
+        """Propose the CRDs that the operator has missed."""
+        self.propose(repairs.missing_definitions(record, self._candidates.repository), record)
+
+    def note_denials(self, record: Record, namespaces: Sequence[str] = ()) -> bool:
+        """Note the forbidden requests, in any or these namespaces; return whether one is new."""
+        count = len(self.defects.found)
+        for line in denied_requests(record) if self.candidate.has_roles else ():
+            if not namespaces or line.namespace in namespaces:
+                self.defects.found[f"its roles do not allow `{line.verb} {line.resource}`"] = None
+        return len(self.defects.found) > count
 
     def next_input(self, seen: Observation, record: Record) -> Input | None:
         """Return the likeliest input that has not been tried, while one may still be better."""
         self._seen = seen
         if self._start is None:
             self._start = assess(record)
+            self.note_denials(record)
             denied = [f"; `{line.about}` is forbidden" for line in record.lines if line.code == 403]
             self._show(f"  {_describe_watches(seen)}{''.join(denied[-1:])}")
         grades = [reaction.grade for _, reaction in self._tried]
@@ -315,19 +349,21 @@ class _InputSearch:
         is_blind = all(watch.resource in _OF_KOPF for watch in seen.watches)
         is_waiting = "should be installed" in record.log or (is_blind and "Selector(" in record.log)
         if Grade.WORKS not in grades and (grades or is_waiting):
-            self.propose(repairs.missing_definitions(record, self._candidates.repository))
+            self.propose_definitions(record)
         chosen = None
         if self._candidates.needs_inputs and not self.repairs and _may_improve(grades):
             tried = [candidate.objects for candidate, _ in self._tried]
             chosen = next((each for each in self._ranked(seen) if each.objects not in tried), None)
             if not (chosen or grades):
-                self.propose(repairs.missing_definitions(record, self._candidates.repository))
+                self.propose_definitions(record)
         self.is_finished = chosen is None
         return chosen
 
     def _ranked(self, seen: Observation) -> Iterator[Input]:
         inputs = self._candidates.inputs
         yield from reversed(self._repaired)
+        if self.is_denied:
+            return
         self._custom = inputs.custom(seen)
         is_watched = any(kind.definition and seen.watches_of(kind) for kind in seen.kinds)
         has_worked = any(reaction.grade >= Grade.FAULTY for _, reaction in self._tried)
@@ -343,15 +379,22 @@ class _InputSearch:
         is_our_doing = tried.is_made_up if reaction.record.violations else not has_roles
         if reaction.grade is Grade.FAULTY and is_our_doing:
             reaction = reaction._replace(grade=Grade.FAILS)
+        # A made-up field may name a namespace in which the operator is not meant to work.
+        own = ("", seen.namespace, tried.main["metadata"].get("namespace", ""))
+        is_applied = reaction.grade is not Grade.REJECTED
+        if is_applied and self.note_denials(reaction.record, own if tried.is_made_up else ()):
+            self.is_denied, self._tried, self._repaired = True, [], []
+            reaction = reaction._replace(grade=max(reaction.grade, Grade.FAULTY))
         self._tried.append((tried, reaction))
         self._show(f"  {tried}: {shorten(reaction.text, _LINE_MAX)}")
         if reaction.grade is Grade.WORKS:
             return
-        if repaired := repairs.repair_input(tried, reaction, seen, self._candidates.inputs):
+        inputs, record = self._candidates.inputs, reaction.record
+        if repaired := repairs.repair_input(tried, reaction, seen, inputs, self.defects):
             self._repaired.append(repaired)
         elif reaction.grade < Grade.STATUS:
-            repository = self._candidates.repository
-            self.propose(repairs.missing_variables(reaction.record.log, seen.namespace, repository))
+            variables = repairs.missing_variables(record.log, seen.namespace, inputs.repository)
+            self.propose(variables, record)
 
     def result(self) -> _Result:
         """Return the best reaction so far."""

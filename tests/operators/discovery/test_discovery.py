@@ -16,6 +16,7 @@ from kube_actors.cli import operators as commands
 from kube_actors.faults import Traced
 from kube_actors.operators.deployment import render
 from kube_actors.operators.discovery import Candidates, NotDiscovered, discover
+from kube_actors.operators.discovery.defects import Defects
 from kube_actors.operators.discovery.observation import (
     Grade,
     Observation,
@@ -331,7 +332,7 @@ def tried(text: str, files: dict[str, str], *words: str, **container: Any) -> tu
 @pytest.mark.usefixtures("no_workloads")
 def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
     text = """
-    os.environ["SHOP_REGION"], os.environ["TOKEN"]
+    os.environ["TOKEN"], os.environ["SHOP_REGION"] or exit("SHOP_REGION must be set")
     while not time.sleep(20):
         for _ in api("/apis/example.com/v1/namespaces/shop/widgets?labelSelector=a%3Db")["items"]:
             try:
@@ -341,8 +342,10 @@ def test_trials_supply_what_the_operator_misses_and_build_once() -> None:
                 pass
     """
     token = {"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "api", "key": "token"}}}
-    files = {"examples/simple.yaml": json.dumps(widget(size="large"))}
-    code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=[token])
+    readme = "Create the Secrets `api` and `login`."
+    files = {"examples/simple.yaml": json.dumps(widget(size="large")), "README.md": readme}
+    env = [token, {"name": "SHOP_REGION", "value": ""}]
+    code, output = tried(text, files, "--build", "echo >> builds", "--save-config", env=env)
     assert "(examples/simple.yaml): the API rejects it" in output
     assert "(examples/simple.yaml) with secret/login: real work" in output
     assert (code, Path("builds").read_text()) == (0, "\n")
@@ -380,7 +383,7 @@ def test_fields_that_the_api_rejects_are_mended_from_the_schema() -> None:
     inputs = Candidates({}).inputs
     seen = Observation(served_kinds(render(CRD)), [], "default")
     rejection = Reaction(Grade.REJECTED, "spec.size: Invalid value; .spec.old: unknown", Record(0))
-    mended = repair_input(inputs.custom(seen)[0], rejection, seen, inputs)
+    mended = repair_input(inputs.custom(seen)[0], rejection, seen, inputs, Defects(None, inputs))
     assert mended
     assert mended.main["spec"] == {"size": 2}
 

@@ -1,0 +1,87 @@
+"""Tells an error of the operator's own manifests from what a user has to supply."""
+
+import re
+from collections.abc import Collection
+
+from kube_actors.api import Object
+from kube_actors.operators.deployment import Deployment, defined_kinds, render
+from kube_actors.operators.discovery.inputs import Inputs
+from kube_actors.operators.discovery.observation import served_kinds
+from kube_actors.operators.discovery.repository import DOCKERFILE, Choice
+from kube_actors.operators.discovery.samples import DOCS
+from kube_actors.operators.record import Record
+
+_OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
+
+
+class Defects:
+    """Refuses the repairs that would hide an error of an installation. ``found`` names them."""
+
+    def __init__(self, deployment: Deployment | None, inputs: Inputs) -> None:
+        self.found: dict[str, None] = {}
+        self._deployment = deployment or Deployment((), "")
+        pod = self._deployment.pod
+        self._container: Object = pod["spec"]["containers"][0] if pod else {}
+        self._inputs = inputs
+
+    def allows_option(self, choice: Choice, record: Record) -> bool:
+        """Check a repair of the operator's set-up, which the trial of ``record`` asks for."""
+        name = str(choice.value).partition("=")[0]
+        if choice.option == "setup":
+            return all(self.allows_object(obj, record) for obj in render(str(choice.value)))
+        if not self._container:
+            return True
+        if choice.option == "env" and name not in _OF_THIS_MACHINE:
+            return self._allows_variable(name)
+        if choice.option == "arguments" and name.startswith("--"):
+            return self._refuse(f"its container lacks the flag {name}")
+        # The arguments may be those of an entry point that the repository does not show.
+        if choice.option == "no-args" and (
+            self._container.get("command") or self._inputs.repository.named(DOCKERFILE)
+        ):
+            return self._refuse("it rejects the arguments of its container")
+        return True
+
+    def allows_object(self, obj: Object, record: Record, of_input: Collection[str] = ()) -> bool:
+        """Check an object that the operator missed. The input names the objects in ``of_input``."""
+        kind, name, own = obj["kind"], obj["metadata"]["name"], self._deployment
+        served = served_kinds(list(record.end.values()))
+        plurals = [each.plural for each in served if each.kind == kind]
+        for line in record.lines:
+            is_rejected = line.verb == "create" and line.code >= 400 and line.code != 409
+            if line.resource in plurals and (is_rejected or line.code == 403):
+                return False  # The object would spare the operator the request that fails.
+        if defined_kinds(obj):
+            groups = {each["spec"]["group"] for each in own.objects if defined_kinds(each)}
+            is_foreign = obj["spec"]["group"] not in groups
+            return is_foreign or self._refuse(f"its manifests lack the CRD {name}")
+        is_setting = own.pod and kind in ("ConfigMap", "Secret", "ServiceAccount")
+        is_beside = obj["metadata"].get("namespace", own.namespace) == own.namespace
+        if is_setting and is_beside and not (name in of_input or self._is_documented(kind, name)):
+            return self._refuse(f"its manifests lack the {kind} {name}")
+        return True
+
+    def _allows_variable(self, name: str) -> bool:
+        """Allow a variable that the pod leaves blank, or may read from an object of the user."""
+        for variable in self._container.get("env") or ():
+            if variable.get("name") == name:
+                return not (variable.get("value") or "valueFrom" in variable)
+        shipped = {(obj["kind"], obj["metadata"].get("name")) for obj in self._deployment.objects}
+        return any(
+            (kind, source[field].get("name")) not in shipped
+            for source in self._container.get("envFrom") or ()
+            for kind, field in (("ConfigMap", "configMapRef"), ("Secret", "secretRef"))
+            if source.get(field)
+        ) or self._refuse(f"its container lacks the variable {name}")
+
+    def _is_documented(self, kind: str, name: str) -> bool:
+        """Check for a sample of an object, or a line of the docs with its kind and its name."""
+        repository = self._inputs.repository
+        samples = (obj for sample in self._inputs.samples(kind) for obj in sample.objects)
+        mention = re.compile(rf"(?im)^(?=.*{kind}).*(?<![\w-]){re.escape(name)}(?![\w-])")
+        has_sample = any(obj["kind"] == kind and obj["metadata"]["name"] == name for obj in samples)
+        return has_sample or any(map(mention.search, map(repository.text, repository.named(DOCS))))
+
+    def _refuse(self, defect: str) -> bool:
+        self.found[defect] = None
+        return False

@@ -1,0 +1,170 @@
+"""Discovery hides no error of the operator's manifests, and advises the image if nothing starts."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from kube_actors.faults import Traced
+from kube_actors.operators import read_deployment
+from kube_actors.operators.deployment import render
+from kube_actors.operators.discovery import Candidates, Choice, NotDiscovered, discover
+from kube_actors.operators.discovery.defects import Defects
+from kube_actors.operators.discovery.inputs import inline
+from kube_actors.operators.discovery.installation import missing_access
+from kube_actors.operators.discovery.made_up import from_schema, minimal, open_definition
+from kube_actors.operators.record import Moment, Record
+from tests.operators.discovery.test_discovery import HANDLERS, repository, run, tried
+from tests.operators.scripts import manifests
+from tests.operators.widgets import CRD, widget
+
+RBAC = "rbac.authorization.k8s.io"
+DOCKERFILE = "FROM a\nENV A=1\nCMD python op.py"
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("VIRTUAL_ENV", raising=False)
+
+
+def core(kind, name, **metadata):
+    return inline([minimal("v1", kind, {"name": name, **metadata})])
+
+
+def roles(*resources):
+    """Return the file of roles that allow anything with these resources, and nothing else."""
+    binding = manifests({})[1]
+    binding["roleRef"]["name"] = "shop"
+    rule = {"apiGroups": ["*"], "resources": list(resources), "verbs": ["*"]}
+    role = minimal(f"{RBAC}/v1", "ClusterRole", {"name": "shop"}) | {"rules": [rule]}
+    return {"deploy/rbac.yaml": f"{json.dumps(role)}\n---\n{json.dumps(binding)}"}
+
+
+@pytest.mark.parametrize(
+    ("option", "value", "container", "is_allowed"),
+    [
+        ("setup", core("ConfigMap", "settings"), {}, False),
+        ("setup", core("Secret", "log"), {}, False),
+        ("setup", core("Secret", "login"), {}, True),
+        ("setup", core("ConfigMap", "coredns", namespace="kube-system"), {}, True),
+        ("setup", inline([open_definition("example.com/v1", "Gadget")]), {}, False),
+        ("setup", inline([open_definition("other.example/v1", "Gadget")]), {}, True),
+        ("env", "A=1", {}, False),
+        ("env", "A=1", {"env": [{"name": "A", "value": ""}]}, True),
+        ("env", "A=1", {"envFrom": [{"secretRef": {"name": "login"}}]}, True),
+        ("env", "PYTHONPATH=src", {}, True),
+        ("arguments", "--port=8080", {}, False),
+        ("no-args", True, {"command": ["shop"]}, False),
+        ("no-args", True, {}, True),
+    ],
+)
+def test_only_what_a_user_would_supply_is_made_up(option, value, container, is_allowed):
+    repository({"README.md": "kubectl create secret generic login\nThe settings are simple."})
+    inputs, choice = Candidates({}).inputs, Choice(option, value, "")
+    defects = Defects(read_deployment([*manifests(container), *render(CRD)]), inputs)
+    assert defects.allows_option(choice, Record(0)) is is_allowed
+    assert bool(defects.found) is not is_allowed
+    assert Defects(None, inputs).allows_option(choice, Record(0))
+
+
+@pytest.mark.parametrize(
+    ("verb", "code", "is_allowed"),
+    [("create", 403, False), ("list", 403, False), ("create", 422, False), ("get", 404, True)],
+)
+def test_no_object_takes_the_place_of_a_failed_request(verb, code, is_allowed):
+    record = Record(0, [Moment(0, 1, Traced(at_s=0, verb=verb, resource="secrets", code=code))])
+    defects = Defects(read_deployment(manifests({})), Candidates({}).inputs)
+    secret = minimal("v1", "Secret", {"name": "a"})
+    assert defects.allows_object(secret, record, of_input=["a"]) is is_allowed
+
+
+def test_a_forgotten_account_or_binding_is_not_supplied():
+    workload, binding = manifests({}, serviceAccountName="shop")
+    role = minimal(f"{RBAC}/v1", "ClusterRole", {})
+    for access in (role, binding):
+        assert missing_access(read_deployment([workload, access]), is_example=False) == []
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+def test_the_input_that_shows_a_missing_permission_is_kept():
+    text = """
+    while not time.sleep(20):
+        for each in api("/apis/example.com/v1/widgets")["items"]:
+            try:
+                is_small = each["spec"]["size"] == 1
+                url = MAPS.replace("configmaps", "secrets") if is_small else MAPS
+                api(url, {"metadata": {"name": "a"}})
+            except OSError:
+                pass
+    """
+    files = roles("widgets", "configmaps") | {"examples/widget2.yaml": json.dumps(widget(size=20))}
+    code, output = tried(text, files)
+    assert (code, "--example examples/widget.yaml" in output) == (0, True), output
+    assert "its roles do not allow `create secrets`" in output
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+@pytest.mark.parametrize(
+    ("start", "defect"),
+    [("api(MAPS)", "do not allow `list configmaps`"), ("os.environ['ZONE']", "variable ZONE")],
+)
+def test_a_defect_is_not_avoided_by_leaving_out_the_installation(start, defect):
+    code, output = tried(
+        f"{start}, api('/version'), time.sleep(9999)", roles("a"), "--step=wait 1s"
+    )
+    assert (code, "without an installation" in output) == (2, False), output
+    assert defect in output.partition("error: ")[2]
+    assert "--from deploy/rbac.yaml --runtime oci --operator-image" in output
+
+
+@pytest.mark.parametrize(
+    ("dockerfile", "build"),
+    [
+        ("Dockerfile", "-t a/shop:1 ."),
+        ("ci/Dockerfile", "-t a/shop:1 -f ci/Dockerfile ."),
+        ("a", ""),
+    ],
+)
+def test_without_a_program_the_advice_is_the_image(dockerfile, build):
+    repository({dockerfile: "FROM a"}, image="a/shop:1")
+    with pytest.raises(NotDiscovered) as caught:
+        list(discover({"from": (Path("deploy"),), "namespace": "default"}))
+    assert str(caught.value).splitlines()[1:] == [
+        "To test the operator's image a/shop:1 instead:",
+        *[f"  docker build {build}"] * bool(build),
+        "  kube-actors test --from deploy --namespace default --runtime oci --operator-image",
+    ]
+
+
+def test_a_failed_build_advises_the_image():
+    repository({"op.py": HANDLERS})
+    code, output = run("--build", "false", "--no-sandbox")
+    assert (code, "rbac.yaml --runtime oci --operator-image" in output) == (2, True), output
+
+
+def test_made_up_dates_are_first_in_the_past():
+    crd = open_definition("example.com/v1", "Widget")
+    spec = {"required": ["at"], "properties": {"at": {"type": "string", "format": "date-time"}}}
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = {"spec": spec}
+    due, later, *_ = (obj["spec"]["at"] for obj in from_schema("example.com/v1", "Widget", crd))
+    assert due < "2021" < later
+
+
+@pytest.mark.parametrize(("name", "expected"), [("op.py", ["A=1"]), ("other.py", [])])
+def test_a_named_program_keeps_the_options_that_go_with_it(name, expected):
+    repository({"op.py": HANDLERS, ".venv/pyvenv.cfg": "", "Dockerfile": DOCKERFILE})
+    program = next(Candidates({"python": name}).ranked(print)).program
+    assert [choice.value for choice in program] == [".venv", *expected]
+
+
+@pytest.mark.parametrize("folder", [".", "shop"])
+@pytest.mark.parametrize("has_python", [False, True])
+def test_an_environment_among_the_source_hides_nothing(folder, has_python):
+    files = {"op.py": HANDLERS, "pyvenv.cfg": "", "lib/site-packages/a.py": HANDLERS}
+    files |= {"bin/python": ""} if has_python else {}
+    repository({f"{folder}/{name}": text for name, text in files.items()})
+    program = next(Candidates({}).ranked(print)).program
+    assert [each.value for each in program] == [str(Path(folder, "op.py")), *[folder] * has_python]
