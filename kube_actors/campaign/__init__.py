@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from kube_actors.campaign.helm import helm_environment
     from kube_actors.campaign.logs import captured_logs
     from kube_actors.campaign.recording import Recording, RecordingError
+    from kube_actors.campaign.repetition import Repetitions, repeat
     from kube_actors.campaign.search import Budget, Limit, Round, run_rounds
     from kube_actors.campaign.seeds import parse_seeds
     from kube_actors.campaign.vocabulary import Objects, resource_problem, suggestion
@@ -50,6 +51,7 @@ else:
             "kube_actors.campaign.helm": ["helm_environment"],
             "kube_actors.campaign.logs": ["captured_logs"],
             "kube_actors.campaign.recording": ["Recording", "RecordingError"],
+            "kube_actors.campaign.repetition": ["Repetitions", "repeat"],
             "kube_actors.campaign.search": ["Budget", "Limit", "Round", "run_rounds"],
             "kube_actors.campaign.seeds": ["parse_seeds"],
             "kube_actors.campaign.vocabulary": ["Objects", "resource_problem", "suggestion"],
@@ -79,6 +81,7 @@ __all__ = [
     "Objects",
     "Recording",
     "RecordingError",
+    "Repetitions",
     "Round",
     "State",
     "WorkerPool",
@@ -93,6 +96,7 @@ __all__ = [
     "parse_seeds",
     "prefer_private",
     "read_checks",
+    "repeat",
     "resource_problem",
     "run_in_order",
     "run_rounds",

@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import evolve
 
-from kube_actors.campaign import minimize
+from kube_actors.campaign import minimize, repeat
 from kube_actors.chaos.judge import judge_run, reads_left_s
 from kube_actors.chaos.plan import Experiment, Plan
 from kube_actors.chaos.record import Record
@@ -85,10 +85,11 @@ def repeated(plan: Plan, result: Result, run: Callable[[], Result]) -> Result:
     if result.violation is None or result.set_up_error:
         return result
     repeats = _REPEATS * plan.skip_idle if plan.repeats is None else plan.repeats
+    invariant = result.violation.invariant
+    reruns = ({each.invariant for each in run().violations} for _ in range(repeats))
     with _keeping(result):
-        found = [{each.invariant for each in run().violations} for _ in range(repeats)]
-    recurrences = sum(result.violation.invariant in invariants for invariants in found)
-    return evolve(result, repeats=repeats, recurrences=recurrences)
+        repetitions = repeat(reruns, lambda violated: invariant in violated, counts_all=True)
+    return evolve(result, repeats=repeats, recurrences=len(repetitions.failures))
 
 
 def confirm(plan: Plan, results: Iterable[Result]) -> Iterator[Result]:

@@ -1,8 +1,10 @@
 """The output of ``kube-actors test``: its progress, its verdict, and commands that replay a run."""
 
+import hashlib
 import math
 import shlex
 from collections.abc import Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -10,6 +12,7 @@ from attrs import evolve
 from click.core import ParameterSource
 
 from kube_actors.cli.campaign_options import CampaignOptions
+from kube_actors.cli.operators.stand_ins import suggest_stand_ins
 from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.progress import ProgressBar
 
@@ -18,6 +21,7 @@ if TYPE_CHECKING:
 
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
 _NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
+_TESTS_HEADER = "# Regression tests of `kube-actors test`: each fails until its finding is fixed.\n"
 
 
 class SearchOutput:
@@ -58,15 +62,13 @@ class SearchOutput:
         for finding in verdict.findings[self._announced :]:
             if not is_accepted(finding, read_accepted(self._options["accepted"])):
                 show_progress("", err=True)
-                details = [*finding.circumstances, f"to repeat it: {self._command(finding)}"]
-                heading = f"found {finding.invariant}: {finding.text}"
-                echo(heading, *(f"  {line}" for line in details), err=True)
+                echo(f"found {finding.invariant}: {finding.text}", err=True)
         self._announced = len(verdict.findings)
 
     def finish(self, campaign: CampaignOptions) -> None:
-        """Print the verdict with a pytest test for each finding, and write the report."""
-        from kube_actors import operators
+        """Print the coverage and the findings, and end with the verdict and the next command."""
         from kube_actors.campaign import exemptions_to_data
+        from kube_actors.operators.report import notes
 
         show_progress("", err=True)
         if self.verdict is None:
@@ -77,24 +79,63 @@ class SearchOutput:
             warnings=list(map(self._with_commands, self.verdict.warnings)),
             accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
-        echo_report(verdict)
-        if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
-            echo_report(f"\n# pytest tests that fail until the findings are fixed\n{tests}\n")
-        if report := campaign.report:
-            title = operators.operator_name(verdict.test) if verdict.test else "operator"
-            page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
-            echo(f"report: {page}")
+        not_measured = verdict.not_measured
+        echo(verdict.headline, *(line for line in verdict.coverage if line not in not_measured))
+        if (test := verdict.test) and self.is_complete:
+            has_stand_ins = bool(test.stand_ins or test.images)
+            suggest_stand_ins(verdict.fault_free, has_stand_ins=has_stand_ins)
         campaign.finish(
             verdict.evidence,
             (),
             passed=self.is_complete and verdict.passed,
             runs=verdict.runs,
             exemptions=exemptions_to_data(verdict.exemptions),
+            not_measured=not_measured,
+            learned=notes.learned_fields(verdict.mask),
         )
+        echo_report("".join(f"\n{detail}" for detail in verdict.details))
+        try:
+            files = list(self._write_files(verdict, campaign.report))
+        except OSError:
+            echo("", f"verdict: {verdict.headline}", *not_measured)
+            raise
+        echo("", f"verdict: {verdict.headline}", *not_measured, *files, self._next_step(verdict))
         if campaign.result is not None:
             for kind in ("findings", "warnings", "accepted"):
                 found = getattr(verdict, kind)
                 campaign.result[kind] = [f.to_finding().to_data() | {"ids": f.ids} for f in found]
+
+    def _write_files(self, verdict: "Verdict", report: Path | None) -> Iterator[str]:
+        """Write the report and the pytest tests of the findings; yield a line for each file."""
+        from kube_actors import operators
+        from kube_actors.serialization import make_private_directory, output_kinds, write_attachment
+
+        if report:
+            title = operators.operator_name(verdict.test) if verdict.test else "operator"
+            page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
+            yield f"report: {page}"
+        if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
+            name = f"test_{hashlib.sha256(tests.encode()).hexdigest()[:8]}.py"
+            path = report / "regression_tests.py" if report else operators.default_cache() / name
+            try:
+                if not report:
+                    make_private_directory(path.parent)
+                path = write_attachment(path, _TESTS_HEADER + tests, output_kinds.PYTEST_TESTS)
+            except OSError as error:
+                yield f"pytest tests: not written ({error}); --report DIRECTORY writes them there"
+            else:
+                yield f"pytest tests: {path}"
+
+    def _next_step(self, verdict: "Verdict") -> str:
+        """Return the command that a user most likely wants after this verdict."""
+        if verdict.findings:
+            return f"next, after a fix, repeat finding 1: {verdict.findings[0].replay}"
+        search = [] if self._options["example"] else ["--explore"]
+        if self._options["accepted"]:
+            search += ["--accepted", str(self._options["accepted"])]
+        if verdict.is_exhaustive:
+            return f"next, keep this search in CI: {self._command_with(*search, '--report', 'out')}"
+        return f"next, search further: {self._command_with(*search, '--time', '30m')}"
 
     def _with_commands(self, finding: "Diagnosis") -> "Diagnosis":
         also = (each._replace(replay=self._command(each)) for each in finding.also)
@@ -107,6 +148,10 @@ class SearchOutput:
         elif run.faults and (self._options["operator"] or self._options["runtime"]):
             # In real time the points may be numbered differently in the next fault-free run.
             words = [word for each in run.faults for word in ("--inject", str(each))]
+        return self._command_with(*words)
+
+    def _command_with(self, *words: str) -> str:
+        """Return the user's command, with ``words`` in place of the options that select runs."""
         arguments = self._options["arguments"][self._options["python"] == "-m" :]
         rest = ["--", *arguments] if arguments else []
         return shlex.join(["kube-actors", "test", *self._scenario(), *words, *rest])

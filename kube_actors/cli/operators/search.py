@@ -17,7 +17,6 @@ from kube_actors.cli.operators.stand_ins import (
     fetch_images_of,
     save_stand_ins,
     stand_in_options,
-    suggest_stand_ins,
 )
 from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
@@ -230,7 +229,6 @@ def test(
         raise click.UsageError(str(error)) from None
     finally:
         shown.finish(campaign)
-    suggest_stand_ins(shown.verdict.fault_free, has_stand_ins=bool(test.stand_ins or test.images))
     if shown.verdict.findings:
         sys.exit(1)
     sys.exit(0 if shown.verdict.passed else 2)

@@ -26,7 +26,7 @@ from kube_actors.operators.discovery.repository import Choice, NotDiscovered
 from kube_actors.operators.discovery.trial import Trial
 from kube_actors.operators.plan import NeedsProcess, OperatorTest, has_custom_group
 from kube_actors.operators.record import Record, last_error
-from kube_actors.operators.report import describe_start_failure
+from kube_actors.operators.report import describe_start_cause, describe_start_failure
 
 _RUNS_MAX, _REPAIRS_MAX, _STARTED_MAX = 24, 8, 3
 _FAILURES_MAX = 2
@@ -250,10 +250,8 @@ class Selection:
         else:
             if trial.has_started:
                 return ""
-            if "alive" not in record.violations:
-                record.violate("alive", "; ".join(v.text for v in record.violations.values()))
             failure = describe_start_failure(record)
-            summary = record.violations["alive"].text
+            summary = describe_start_cause(record)
             if (logged := last_error(record.output)) and logged.text[:20] not in summary:
                 summary = f"it logs {logged.text}; {summary}"
         self._show(f"  {shorten(summary, _LINE_MAX)}")

@@ -23,10 +23,20 @@ from kube_actors.operators.discovery.observation import (
     served_kinds,
     work_in,
 )
+from kube_actors.operators.judge import Expectations
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected
-from kube_actors.operators.record import INVARIANTS, Exited, Key, Record, split_log, with_spellings
+from kube_actors.operators.record import (
+    INVARIANTS,
+    Exited,
+    Incident,
+    IncidentType,
+    Key,
+    Record,
+    split_log,
+    with_spellings,
+)
+from kube_actors.operators.report import judged
 from kube_actors.operators.run import START_S, OperatorRun
-from kube_actors.operators.search import Expectations
 
 _CRASHES_MAX = 8
 _IDLE_S, _POLL_S = 6.0, 65.0
@@ -53,7 +63,8 @@ class Trial(OperatorRun):
     def __init__(self, test: OperatorTest, chooser: Chooser) -> None:
         test = copy(test)
         test.without = frozenset(INVARIANTS) - {"alive", "quiescence"}
-        super().__init__(test, 1, (), Expectations.of(test))
+        self._expectations = Expectations.of(test)
+        super().__init__(test, 1, (), self._expectations)
         self.has_started = False
         self._chooser = chooser
         self._watches: dict[Watch, None] = {}
@@ -80,6 +91,10 @@ class Trial(OperatorRun):
             self._report(assess(self._recent()))
         return super().outcome()
 
+    def execute(self) -> Record:
+        """Make the trial, and return its judged record."""
+        return judged(super().execute(), self._expectations)
+
     def _note_watch(self, line: Traced, request: Request, revision: int) -> None:
         if line.verb in ("list", "watch"):
             name = re.search(r"metadata\.name==?([^,]+)", request.query.get("fieldSelector"))
@@ -101,12 +116,12 @@ class Trial(OperatorRun):
         def is_ready() -> bool:
             return any(watch.resource != "customresourcedefinitions" for watch in self._watches)
 
-        await self._await(is_ready, 3 * _IDLE_S, is_over)
+        await self._await_idle(is_ready, 3 * _IDLE_S, is_over)
         if has_failed():
             end = next(remark for remark in record.remarks if isinstance(remark, Exited))
-            observer.violate("alive", f"it ends: {end.reason}")
+            observer.observe(Incident(IncidentType.EXIT_AT_START, end.reason))
         elif not supervisor.has_reached_api:
-            observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
+            observer.observe(Incident(IncidentType.API_UNUSED))
         await anyio.lowlevel.checkpoint()
         self.has_started = True
 
@@ -119,10 +134,10 @@ class Trial(OperatorRun):
         self._first_moment, self._first_byte = len(self.record.moments), self._output.tell()
         try:
             await self._apply(candidate.objects)
-            await self._await(has_worked, self._patience_s(candidate))
+            await self._await_idle(has_worked, self._patience_s(candidate))
             if candidate.update and not has_worked():
                 await self._apply(candidate.update)
-                await self._await(has_worked, self._patience_s(candidate))
+                await self._await_idle(has_worked, self._patience_s(candidate))
         except StepRejected as error:
             self._report(
                 Reaction(
@@ -144,7 +159,7 @@ class Trial(OperatorRun):
         least_s = self._test.operator.linger_s if self._observer.step == 1 else 0
         return max(least_s, candidate.wait_s, _POLL_S if is_polled else _IDLE_S)
 
-    async def _await(
+    async def _await_idle(
         self, is_done: Callable[[], bool], idle_s: float, is_over: Callable[[], bool] = bool
     ) -> None:
         """Wait until the operator is done and quiet, or has had ``idle_s`` with nothing to do."""
@@ -170,7 +185,7 @@ class Trial(OperatorRun):
         if not applied:
             return
         await self._user.delete_applied(existing)
-        await self._await(lambda: True, _IDLE_S)
+        await self._await_idle(lambda: True, _IDLE_S)
         if remaining := sorted(applied.keys() & self._observer.state.keys()):
             for key in remaining:
                 patch = {"metadata": {"finalizers": None}}
@@ -178,7 +193,9 @@ class Trial(OperatorRun):
                     await self.cluster.client.patch(
                         applied[key], key.name, patch, key.namespace or None
                     )
-            await self._await(lambda: self._observer.state.keys().isdisjoint(remaining), _POLL_S)
+            await self._await_idle(
+                lambda: self._observer.state.keys().isdisjoint(remaining), _POLL_S
+            )
         applied.clear()
 
     def _report(self, reaction: Reaction) -> None:
@@ -207,7 +224,7 @@ class Trial(OperatorRun):
         redactions = {secret: f"‹{key}›" for secret, key in secrets.items()}
         moments = self.record.moments[moment:]
         return evolve(
-            self.record,
+            judged(self.record, self._expectations),
             moments=moments,
             end=dict(self._observer.state),
             log=output.decode(errors="replace"),

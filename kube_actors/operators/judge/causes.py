@@ -12,16 +12,15 @@ from collections.abc import Sequence
 from attrs import frozen
 
 from kube_actors.faults import Traced
-from kube_actors.invariants import Violation
+from kube_actors.operators.judge.identifiers import field_signature, signature
+from kube_actors.operators.judge.symptoms import symptom_of
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
-    COUNT,
     SAFETY,
     Difference,
     LoggedError,
     Record,
     Remark,
-    facts_of,
     is_successful_write,
     is_write,
     logged_errors,
@@ -50,15 +49,13 @@ _SAME_EFFECT = (
     {"api-expire-watch", "api-cut-watch", "kill:master"},  # A watch breaks.
 )
 _KLOG_SOURCE = re.compile(r"E\d{4} \S+ +\d+ (\S+:\d+)\]")
-_PARTICULARS = re.compile(r"/\S+|\w*\d\w*")
-"""Names and numbers, which vary between runs with one cause."""
 
 
 @frozen
 class Cause:
     """The signature by which failed runs are grouped: their faults and their symptom.
 
-    ``symptom`` describes the violation without numbers and values. If the final state was wrong,
+    ``symptom`` is the signature of the violation, without its values. If the final state was wrong,
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
     restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
     ``exception`` is the signature of the error that the operator ended with. ``secrets`` are the
@@ -155,15 +152,12 @@ def cause_of(
     exception = "" if invariant in SAFETY else _final_exception(errors)
     course = (faults, record.exited, interrupted, exception, bool(errors))
     if not differences:
-        violation = record.violations[invariant]
-        secrets = frozenset(str(value.secret) for value in facts_of(violation).logged)
-        return Cause(invariant, "", _symptom(violation), *course, secrets)
-    key, path, actual, expected = differences[0]
-    if path == COUNT:
-        path = "extra" if actual > expected else "missing"
-    symptom = re.sub(r"\d+", "", f"{key} {path}")
-    abandoned = _abandoned_write(record, key.resource, errors)
-    return Cause(invariant, key.resource, symptom, *course, abandoned=abandoned)
+        symptom = symptom_of(record.violations[invariant])
+        secrets = frozenset(str(value.secret) for value in symptom.logged)
+        return Cause(invariant, "", signature(symptom), *course, secrets)
+    resource = differences[0].key.resource
+    abandoned = _abandoned_write(record, resource, errors)
+    return Cause(invariant, resource, field_signature(differences[0]), *course, abandoned=abandoned)
 
 
 def _abandoned_write(record: Record, resource: str, errors: Sequence[LoggedError]) -> str:
@@ -179,14 +173,6 @@ def first_fault_s(record: Record) -> float:
     """Return the time of a run's first fault, or 0 if it has none."""
     remarks = ((at_s, what) for at_s, _, what in record.moments if isinstance(what, Remark))
     return next((at_s for at_s, remark in remarks if remark.who == "fault"), 0.0)
-
-
-def _symptom(violation: Violation) -> str:
-    """Return a violation's text without what varies. Users store hashes of it, so it is fixed."""
-    text = violation.text.removesuffix(facts_of(violation).detail)
-    if re.search(r"/\S*$", text):  # The stored hashes include a detail that follows a name.
-        text = violation.text
-    return _PARTICULARS.sub("", text).strip()
 
 
 def _final_exception(errors: Sequence[LoggedError]) -> str:

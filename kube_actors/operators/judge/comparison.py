@@ -6,7 +6,7 @@ is learned from the fault-free runs. Objects with generated names are matched by
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 
 import attrs
@@ -19,6 +19,7 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.copies import Copies, diverged_copies, find_copies
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
+from kube_actors.operators.judge.patterns import is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.view import RULES, View, is_compared
 from kube_actors.operators.record import (
@@ -43,10 +44,12 @@ class Mask:
     """The parts of the cluster's state that are ignored when two runs are compared.
 
     Attributes:
-        ignored: The user's patterns, such as ``widgets.status.*``.
+        ignored: The user's patterns, such as ``widgets.status.*``. A pattern that begins with
+            ``!`` keeps its fields from being ignored or learned.
         learned: Fields that vary without faults, each an object's alias (its key with ``*`` for
             the generated part of its name) and a field path. A path that ends in ``.*``
-            covers a map with generated keys, and ``COUNT`` the whole object.
+            covers a map with generated keys, and ``COUNT`` all such objects that still have an
+            owner.
         nameless: Resources whose names are never compared.
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
@@ -54,6 +57,8 @@ class Mask:
         given: The values in the user's manifests. No run issued them, so they are compared.
         copies: The fields that share a generated value. It is masked, but they must agree.
         lists: How the histories outside a status vary without faults.
+        reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
+            depend on the way to the spec. No fault is to blame for them.
     """
 
     ignored: tuple[str, ...] = ()
@@ -65,6 +70,7 @@ class Mask:
     given: frozenset[str] = attrs.field(default=frozenset(), repr=False)
     copies: Copies = attrs.field(default=frozenset(), kw_only=True)
     lists: Lists = attrs.field(factory=Lists, kw_only=True)
+    reported: frozenset[str] = attrs.field(default=frozenset(), kw_only=True)
 
     taught = OldAttribute()
 
@@ -101,7 +107,12 @@ class Mask:
 
     def hide(self, fields: Collection[tuple[Key, str]]) -> "Mask":
         """Return a mask that also ignores ``fields``, given as (object alias, field path)."""
-        return evolve(self, learned=self.learned.union(f"{key} {path}" for key, path in fields))
+        hidden = (f"{k} {path}" for k, path in fields if not is_insisted_on(k, path, self.ignored))
+        return evolve(self, learned=self.learned.union(hidden))
+
+    def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
+        """Return a mask that also has these fields among the ``reported``."""
+        return evolve(self, reported=self.reported.union(f"{key} {path}" for key, path in fields))
 
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields that end differently, with each run's value; "" if it is absent."""
@@ -160,7 +171,7 @@ class Mask:
         """Yield what is wrong among masked values: copies that differ, and repeated entries."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
-            record, expected, self.names, self.given, self.ignored, self.learned
+            record, expected, self.names, self.given, self.ignored, self.learned | self.reported
         )
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
@@ -262,7 +273,7 @@ def exempted_differences(
 def is_checked(mask: Mask, change: Change, objects: State) -> bool:
     """Check whether a mask leaves anything to compare of a change to one of a run's ``objects``."""
     alias = mask.names.aliases(objects, [change.key])[change.key]
-    return f"{alias} {COUNT}" not in mask.learned and mask.matters(change)
+    return f"{alias} {COUNT}" not in mask.learned | mask.reported and mask.matters(change)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:

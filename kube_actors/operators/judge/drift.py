@@ -2,7 +2,11 @@
 
 from typing import Any, NamedTuple
 
+from attrs import evolve
+
 from kube_actors.api import Object
+from kube_actors.operators.judge.exemptions import NEVER_REPAIRED, SLOW
+from kube_actors.operators.judge.symptoms import Flaw, Ruling, Symptom
 from kube_actors.operators.record import Change, Key, Record
 
 DRIFT = "drift"
@@ -29,6 +33,18 @@ def is_repaired(record: Record, drift: Drift, step: int, by_step: int) -> bool:
     Intact objects are counted, since a replacement may have another name and new generated values.
     """
     return _count_intact(record, drift, by_step) >= _count_intact(record, drift, step - 1)
+
+
+def judge_repair(record: Record, drift: Drift, step: int, waited_s: float) -> Ruling:
+    """Judge a run in which ``step`` makes the drift, and a wait and a restart follow."""
+    symptom = Symptom(DRIFT, Flaw.ONLY_RESTART_REPAIRS, ".".join(drift.path), key=drift.key)
+    symptom = evolve(symptom, count=round(waited_s))
+    if is_repaired(record, drift, step, step + 1):
+        return Ruling(exempted=frozenset([symptom.exempted_as(SLOW)]))
+    if is_repaired(record, drift, step, step + 2):
+        return Ruling(symptom)
+    exempted = frozenset([symptom.exempted_as(NEVER_REPAIRED)])
+    return Ruling(evolve(symptom, kind=Flaw.NEVER_REPAIRED), True, exempted)
 
 
 def _count_intact(record: Record, drift: Drift, last_step: int) -> int:

@@ -14,6 +14,9 @@ ISSUED: Final = Exemption(
 VARIES: Final = Exemption(
     "varies", "It also happens without faults: in another schedule, on a timer, or later."
 )
+REPORTED: Final = Exemption(
+    "reported", "The field is in a finding or warning, or ends as it does after direct creation."
+)
 HISTORY: Final = Exemption(
     "history", "It records the way to the state: older entries, their order or their number."
 )
@@ -65,6 +68,7 @@ NEVER_REPAIRED: Final = Exemption(
 EXEMPTIONS: Final = (
     ISSUED,
     VARIES,
+    REPORTED,
     HISTORY,
     BOOKKEEPING,
     LAPSED,

@@ -1,5 +1,6 @@
 """Failed runs, and their grouping by cause across runs and scenarios. Pure."""
 
+import re
 from collections.abc import Sequence
 from functools import cached_property
 from typing import NamedTuple, Self, TypeVar
@@ -8,8 +9,9 @@ from attrs import evolve, field, frozen
 
 from kube_actors._base.compat_hooks import current_word
 from kube_actors.operators.judge.causes import Cause, cause_of, first_fault_s
-from kube_actors.operators.judge.goal import is_probe
+from kube_actors.operators.judge.goal import Unmet, is_probe, unready_pods
 from kube_actors.operators.judge.paths import ORACLE
+from kube_actors.operators.judge.symptoms import Symptom, symptom_of
 from kube_actors.operators.plan import InjectionPoint
 from kube_actors.operators.record import (
     INVARIANTS,
@@ -19,9 +21,10 @@ from kube_actors.operators.record import (
     Record,
     collapse,
     error_signatures,
-    facts_of,
     logged_errors,
 )
+
+_READINESS = re.compile(r"(?i)^\.status\..*(ready|available)")
 
 
 def _invariant_name(name: str) -> str:
@@ -81,6 +84,11 @@ class Failure:
         """The violation in one line."""
         return self.record.violations[self.invariant].text
 
+    @property
+    def symptom(self) -> Symptom:
+        """The violation as typed fields."""
+        return symptom_of(self.record.violations[self.invariant])
+
     @cached_property
     def cause(self) -> Cause:
         """The key by which failed runs are grouped."""
@@ -132,6 +140,13 @@ class Failure:
         return next((error for error in unusual if not is_probe(error.text)), None)
 
     @property
+    def unready_pods(self) -> list[Unmet]:
+        """If ready replicas differ, the pods that are not ready in one of the two runs, and why."""
+        if not any(_READINESS.search(difference.path) for difference in self.differences):
+            return []
+        return unready_pods(self.record) or unready_pods(self.reference or self.record)
+
+    @property
     def rows(self) -> list[Difference]:
         """The ``differences``, with one for each subtree that is missing or left over."""
         expected = self.reference.end if self.reference else {}
@@ -160,7 +175,7 @@ def _follows_from_stuck_deletion(known: Failure, finding: Failure) -> bool:
     """Check for a state that differs by an object which is known never to go."""
     stuck = [key for key, path, *_ in finding.differences if path == ".metadata.deletionTimestamp"]
     is_lasting = known.invariant == "finalizers" and not known.faults
-    return is_lasting and facts_of(known.record.violations["finalizers"]).stuck in stuck
+    return is_lasting and known.symptom.key in stuck
 
 
 def _subject(finding: Failure) -> tuple[object, ...]:

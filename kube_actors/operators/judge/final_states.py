@@ -10,10 +10,12 @@ from kube_actors.operators.judge.exemptions import (
     ISSUED,
     LAPSED,
     OPAQUE_FILE,
+    REPORTED,
     VARIES,
 )
 from kube_actors.operators.judge.goal import GOOD_CONDITIONS
 from kube_actors.operators.judge.histories import find_histories
+from kube_actors.operators.judge.orphans import orphans
 from kube_actors.operators.judge.provenance import Issued
 from kube_actors.operators.judge.view import Masking, View, is_compared
 from kube_actors.operators.record import (
@@ -48,26 +50,40 @@ class Comparison:
         self._resources = resources
         self._histories = find_histories(records, resources, mask.given)
         self._issued = [Issued(record, mask.names) for record in records]
+        has_varying_counts = any(field.endswith(COUNT) for field in mask.learned)
+        self._orphans = [orphans(record) if has_varying_counts else set() for record in records]
 
     def final_states(self, rules: Collection[Exemption]) -> list[dict[Key, list[Fields]]]:
-        """Group each run's compared fields by alias, which several generated names may share."""
+        """Group each run's compared fields by alias, which several generated names may share.
+
+        If the number of such objects varies, only those that outlive their owner are kept.
+        """
         states = []
-        for record in self._records:
+        for record, orphaned in zip(self._records, self._orphans, strict=True):
             view = View(self._mask, record.end, self._histories, rules, clock_of(record.end))
             by_alias: dict[Key, list[Fields]] = defaultdict(list)
             for key, obj in record.end.items():
                 alias = view.aliases[key]
-                varies = VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
-                if is_compared(key, self._resources) and not varies:
+                is_reported = REPORTED in rules and f"{alias} {COUNT}" in self._mask.reported
+                if is_reported or not is_compared(key, self._resources):
+                    continue
+                if not self._count_varies(alias, rules):
                     by_alias[alias].append(view.fields(key, obj))
+                elif key in orphaned:
+                    by_alias[alias].append({})
             states.append(by_alias)
         return states
+
+    def _count_varies(self, alias: Key, rules: Collection[Exemption]) -> bool:
+        return VARIES in rules and f"{alias} {COUNT}" in self._mask.learned
 
     def differences(self, rules: Collection[Exemption]) -> list[Difference]:
         """List how the first of two runs differs from the second, the likeliest causes first."""
         actual, expected = states = self.final_states(rules)
         ranked = []
         for key in sorted(actual | expected):
+            if len(actual[key]) < len(expected[key]) and self._count_varies(key, rules):
+                continue  # The other run may have ended before its orphans were collected.
             owner_kind = (actual[key] or expected[key])[0].get(".metadata.ownerReferences[0].kind")
             if len(actual[key]) != len(expected[key]):
                 differences = [Difference(key, COUNT, len(actual[key]), len(expected[key]))]

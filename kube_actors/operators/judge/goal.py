@@ -155,7 +155,7 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
     fails is then optional.
     """
     problems = unmet_goals(record, steps)
-    problems += _unready_pods(record, {unmet.key for unmet in problems})
+    problems += _unready_real_pods(record, {unmet.key for unmet in problems})
     if problems or not _all_ready(record):
         problems += endless_retries(record, steps)[:1]
     if steps and not problems and not any(real_work(record.moments)):
@@ -167,12 +167,12 @@ def unfinished_work(record: Record, steps: int) -> list[Unmet]:
 def optional_failures(record: Record, steps: int) -> Iterator[Exempted]:
     """Yield what was denied or kept failing in a fault-free run, while the work was done."""
     denied = {line.about for line in record.lines if line.code == 403}
-    if _all_ready(record) and not (unmet_goals(record, steps) or _unready_pods(record, ())):
+    if _all_ready(record) and not (unmet_goals(record, steps) or _unready_real_pods(record, ())):
         denied |= {unmet.subject or unmet.message for unmet in endless_retries(record, steps)}
     return (Exempted(OPTIONAL, subject) for subject in sorted(denied))
 
 
-def _unready_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
+def _unready_real_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
     """List the real pods that run but are not ready, except the ``known`` ones.
 
     They are no ``unmet_goals``, since those may excuse a difference.
@@ -189,6 +189,21 @@ def _unready_pods(record: Record, known: Collection[Key | None]) -> list[Unmet]:
         for condition in obj["status"].get("conditions") or ()
         if (condition.get("type"), condition.get("status")) == ("Ready", "False")
     ]
+
+
+def unready_pods(record: Record) -> list[Unmet]:
+    """List every pod that is not ready at the end of a run, and has not finished its work."""
+    problems = []
+    for key, pod in sorted(record.end.items()):
+        status = pod.get("status") or {}
+        if key[:2] != ("", "pods") or status.get("phase") == "Succeeded":
+            continue
+        ready = {each["type"]: each for each in status.get("conditions", ())}.get("Ready", {})
+        if ready.get("status") != "True":
+            reason = ready.get("message") or status.get("message") or ""
+            unready = Unmet(Sign.BAD_CONDITION, key, "Ready=False", reason)
+            problems.append(next(_readiness_problems(key, pod), unready))
+    return problems
 
 
 def _all_ready(record: Record) -> bool:

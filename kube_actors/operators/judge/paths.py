@@ -21,6 +21,7 @@ from kube_actors.operators.judge.exemptions import (
 )
 from kube_actors.operators.judge.goal import obstacles
 from kube_actors.operators.judge.provenance import past_values
+from kube_actors.operators.judge.symptoms import Flaw, Ruling, Symptom
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import (
     COUNT,
@@ -70,7 +71,24 @@ def exempted_paths(changed: Record, direct: Record, mask: Mask) -> Iterator[Exem
             yield Exempted(exemption, f"{key} {path}")
 
 
-def agreed_fields(
+def judge_path_dependence(
+    record: Record, fault_free: Record, direct: Record, mask: Mask
+) -> tuple[Ruling, Mask]:
+    """Judge the fields in which the fault-free run is wrong, rather than the faulty run ``record``.
+
+    These are the fields in which ``record`` agrees with ``direct``. A fault can hide a step from
+    the operator, which must then reach the same state without the step. The returned mask has them.
+    """
+    if not (fields := _agreed_fields(record, fault_free, direct, mask)):
+        return Ruling(), mask
+    errors, doubtful = compare_paths(fault_free, direct, mask)
+    differences = (*errors, *doubtful)
+    symptom = Symptom(ORACLE, Flaw.UPDATE_DIFFERS, differences=differences) if differences else None
+    ruling = Ruling(symptom, not errors, frozenset(exempted_paths(fault_free, direct, mask)))
+    return ruling, mask.with_reported(fields.union(each[:2] for each in differences))
+
+
+def _agreed_fields(
     record: Record, fault_free: Record, direct: Record, mask: Mask
 ) -> set[tuple[Key, str]]:
     """Return the fields in which a run differs from the fault-free one, but not from ``direct``.
@@ -78,7 +96,11 @@ def agreed_fields(
     A string that holds a history is compared by its entries only beside a run in which it grew.
     So one comparison may name ``.data.items``, and the other ``.data.items[0].charge``.
     """
+    # A resource that only the fault-free run wrote can differ between the other two runs as well.
     disputed = mask.compare(record, direct)
+    disputed += mask.between(
+        record, direct, written(fault_free) - written(record) - written(direct)
+    )
 
     def is_disputed(key: Key, path: str) -> bool:
         return any(

@@ -6,14 +6,21 @@ from fnmatch import fnmatchcase
 from glob import escape
 
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import VOLUME_FILES, Key, Record, fields_of
+from kube_actors.operators.record import COUNT, VOLUME_FILES, Key, Record, fields_of
 
 _SIMILARITY_MIN = 0.85
 
 
 def is_ignored(key: Key, path: str, patterns: Collection[str]) -> bool:
-    """Check whether one of the patterns matches a field."""
-    return any(fnmatchcase(key.resource + path, pattern) for pattern in patterns)
+    """Check whether one of the patterns matches a field, and none insists on the field."""
+    is_matched = any(fnmatchcase(key.resource + path, pattern) for pattern in patterns)
+    return is_matched and not is_insisted_on(key, path, patterns)
+
+
+def is_insisted_on(key: Key, path: str, patterns: Collection[str]) -> bool:
+    """Check whether a pattern that begins with ``!`` asks to compare a field, even if it varies."""
+    negated = (pattern[1:] for pattern in patterns if pattern.startswith("!"))
+    return any(fnmatchcase(key.resource + path, pattern) for pattern in negated)
 
 
 def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] = ()) -> set[str]:
@@ -22,7 +29,7 @@ def matched_patterns(test: OperatorTest, record: Record, known: Collection[str] 
         pattern
         for pattern in _patterns(test)
         if pattern not in known
-        and any(fnmatchcase(subject, pattern) for subject in _subjects(record, pattern))
+        and any(fnmatchcase(each, pattern.lstrip("!")) for each in _subjects(record, pattern))
     }
 
 
@@ -47,19 +54,22 @@ def _subjects(record: Record, pattern: str) -> Iterator[str]:
     if pattern.startswith(f"{VOLUME_FILES}/"):
         yield from (VOLUME_FILES + path for path in record.files)
         return
-    resource = pattern.partition(".")[0]
+    resource = pattern.lstrip("!").removesuffix(COUNT).partition(".")[0]
     is_literal = escape(resource) == resource
     versions = ((change.key, change.before) for change in record.changes)
     for key, obj in (*record.end.items(), *versions):
         if key.resource == resource or not is_literal:
+            yield key.resource + COUNT
             yield from (key.resource + path for path, _ in fields_of(obj))
 
 
 def _near_miss(pattern: str, subjects: list[str]) -> str:
     """Try the mistakes in turn: a whole subtree, brackets that are meant literally, a typo."""
+    if pattern.startswith("!"):
+        return (similar := _near_miss(pattern[1:], subjects)) and f"!{similar}"
     for stem in (pattern, pattern.replace("[", "[[]")):
         for candidate in (stem, f"{stem}.*", f"{stem.rstrip('/')}/*", f"{stem}[[]*"):
             if any(fnmatchcase(subject, candidate) for subject in subjects):
                 return candidate
-    similar = get_close_matches(pattern, subjects, 1, _SIMILARITY_MIN)
-    return escape(similar[0]) if similar else ""
+    matches = get_close_matches(pattern, subjects, 1, _SIMILARITY_MIN)
+    return escape(matches[0]) if matches else ""

@@ -9,19 +9,15 @@ from kube_actors.operators.judge.bookkeeping import incomparable_results
 from kube_actors.operators.judge.comparison import Mask, exempted_differences, is_checked
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
-    BY_DESIGN,
     IGNORED,
     ISSUED,
     NOT_SECRET,
     OPAQUE_FILE,
     OUTLIVES,
     RESTARTED,
-    SLOW,
     VARIES,
 )
-from kube_actors.operators.judge.failures import Failure
 from kube_actors.operators.judge.losses import loss
-from kube_actors.operators.judge.paths import ORACLE
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import (
@@ -29,7 +25,6 @@ from kube_actors.operators.record import (
     Exited,
     Key,
     Record,
-    failures,
     truncated,
     written,
 )
@@ -77,23 +72,14 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
             yield Exempted(ISSUED if is_text else OPAQUE_FILE, str(key))
 
 
-def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
-    """Yield the violations of a run that its repetition with a longer wait does not have."""
-    for invariant in sorted(failures(record) - rerun.violations.keys()):
-        yield Exempted(SLOW, record.violations[invariant].text)
-
-
-def without_reported(exempted: set[Exempted], reported: Sequence[Failure]) -> set[Exempted]:
-    """Drop the claim that a field varies, if it is masked only because it depends on the path."""
-    dependent = (each for each in reported if each.invariant == ORACLE)
-    fields = {f"{key} {path}" for each in dependent for key, path, *_ in each.differences}
-    fields |= {each.subject for each in exempted if each.exemption == BY_DESIGN}
-    return exempted - {Exempted(VARIES, field) for field in fields}
+def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
+    """Yield the differences of a run that ends as a fault-free run with a longer wait does."""
+    return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 
 def exempted_by_mask(mask: Mask, fault_free: Record) -> Iterator[Exempted]:
     """Yield the fields and names that differ between the fault-free runs."""
-    yield from (Exempted(VARIES, field) for field in mask.learned)
+    yield from (Exempted(VARIES, field) for field in mask.learned - mask.reported)
     compared = written(fault_free)
     for resource, pattern in mask.names.patterns:
         if resource in compared:

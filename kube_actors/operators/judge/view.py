@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Collection
-from fnmatch import fnmatchcase
 from typing import Any, Protocol
 
 from kube_actors.api import Object
@@ -15,10 +14,12 @@ from kube_actors.operators.judge.exemptions import (
     ISSUED,
     LAPSED,
     OPAQUE_FILE,
+    REPORTED,
     VARIES,
 )
 from kube_actors.operators.judge.histories import Histories, is_log
 from kube_actors.operators.judge.names import Names
+from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.provenance import is_assigned
 from kube_actors.operators.record import (
     Fields,
@@ -28,7 +29,7 @@ from kube_actors.operators.record import (
     mask_volatile,
 )
 
-RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, VARIES)
+RULES = (ISSUED, IGNORED, BOOKKEEPING, HISTORY, LAPSED, OPAQUE_FILE, REPORTED, VARIES)
 """The exemptions that apply to a field, in the order in which they get the credit for it."""
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
 _UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
@@ -51,6 +52,10 @@ class Masking(Protocol):
     @property
     def learned(self) -> frozenset[str]:
         """The fields that vary without faults."""
+
+    @property
+    def reported(self) -> frozenset[str]:
+        """The fields for which no fault is to blame."""
 
     @property
     def nameless(self) -> frozenset[str]:
@@ -83,6 +88,7 @@ class View:
         self._hides_bookkeeping = BOOKKEEPING in rules
         self._hides_history = HISTORY in rules
         self._hides_varying = VARIES in rules
+        self._reported = mask.reported if REPORTED in rules else ()
         self._histories = (histories or {}) if self._hides_history else {}
         self.aliases = {
             key: alias._replace(name="*") if key.resource in mask.nameless else alias
@@ -113,7 +119,7 @@ class View:
             field = f"{alias} {path}"
             if self._hides_varying and (field in mask.learned or field.startswith(self._maps)):
                 continue
-            if not any(fnmatchcase(key.resource + path, pattern) for pattern in ignored):
+            if not (field in self._reported or is_ignored(key, path, ignored)):
                 compared[path] = value
         return compared
 

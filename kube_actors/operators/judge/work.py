@@ -16,6 +16,7 @@ from kube_actors.operators.record import (
     Change,
     Key,
     Moment,
+    Record,
     is_custom,
     is_write,
     key_of,
@@ -49,6 +50,16 @@ def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
                 yield Work(key, event.about)
             elif is_write(event) and not key.resource.endswith("kopfpeerings"):
                 yield from _effect(event, changes.get((key, event.version)))
+
+
+def has_done_main_job(record: Record, steps: int) -> bool:
+    """Check whether the steps led to more than statuses, and edits of the user's custom objects."""
+    first_step = 1 if steps else 0
+    for work in real_work([each for each in record.moments if first_step <= each.step <= steps]):
+        is_own_input = is_custom(work.key) and work.key in record.supplied and work.change
+        if not (work.is_status or is_own_input):
+            return True
+    return False
 
 
 def _effect(line: Traced, change: Change | None) -> Iterator[Work]:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kube_actors.api import Object
 from kube_actors.campaign import Check, Objects, check_failure, find_unknown_name, resource_problem
-from kube_actors.operators.record import State
+from kube_actors.operators.record import COUNT, State
 
 
 def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False) -> str:
@@ -35,7 +35,7 @@ def unknown_resource(fields: Sequence[str], state: State) -> str:
     """Describe the first pattern, such as ``widgets.status.*``, whose resource does not exist."""
     objects = _by_resource(state)
     for field in fields:
-        resource = field.partition(".")[0]
+        resource = field.lstrip("!").removesuffix(COUNT).partition(".")[0]
         if not set(resource) & set("*?[") and (problem := resource_problem(resource, objects)):
             return f"{field}: {problem}"
     return ""

@@ -35,6 +35,7 @@ class Step:
     ``patched`` holds merge patches, each with its object's kind and name. In the name of an object
     that is patched, deleted or awaited, ``*`` stands for a generated part. ``date_s`` is the Unix
     time at which the step's scenario was recorded. A step that ``restarts`` kills the operator.
+    On skipped time, the clock jumps by at least ``stride_s`` during ``wait_s``.
     """
 
     text: str
@@ -48,6 +49,7 @@ class Step:
     subresource: str = field(default="", kw_only=True)
     date_s: float | None = field(default=None, kw_only=True)
     restarts: bool = field(default=False, kw_only=True)
+    stride_s: float = field(default=0.0, kw_only=True, repr=False)
 
 
 def parse_steps(values: Iterable[Any]) -> list[Step]:

@@ -37,6 +37,12 @@ from kube_actors.operators.record.fields import (
     name_ends_with,
     truncated,
 )
+from kube_actors.operators.record.incidents import (
+    HOT_LOOP_WINDOW_S,
+    Incident,
+    IncidentType,
+    SecretValue,
+)
 from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, clock_of, unix_seconds
 from kube_actors.operators.record.logs import (
     LoggedError,
@@ -54,7 +60,6 @@ from kube_actors.operators.record.record import (
     EMPTY_FILE,
     INVARIANTS,
     LOG_FILE,
-    NO_FACTS,
     NOISE,
     OUTSIDE_API,
     SAFETY,
@@ -64,7 +69,6 @@ from kube_actors.operators.record.record import (
     Facts,
     OperatorViolation,
     Record,
-    SecretValue,
     Timing,
     digest,
     facts_of,
@@ -100,6 +104,9 @@ __all__ = [
     "EMPTY_FILE",
     "INVARIANTS",
     "LOG_FILE",
+    "HOT_LOOP_WINDOW_S",
+    "Incident",
+    "IncidentType",
     "Injected",
     "Key",
     "Killed",
@@ -107,7 +114,6 @@ __all__ = [
     "LoggedError",
     "Moment",
     "NOISE",
-    "NO_FACTS",
     "NamespacesDenied",
     "OUTSIDE_API",
     "OperatorViolation",

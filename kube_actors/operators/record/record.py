@@ -14,6 +14,7 @@ from kube_actors.api import Object
 from kube_actors.faults import WRITES, Traced
 from kube_actors.invariants import Violation
 from kube_actors.operators.record.events import Change, Exited, Key, LogLine, Moment, Remark, State
+from kube_actors.operators.record.incidents import Incident, SecretValue
 from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of, unix_seconds
 
 INVARIANTS: Mapping[str, str] = {
@@ -36,7 +37,7 @@ INVARIANTS: Mapping[str, str] = {
     "internal-error": "kube_actors itself works; this is not your operator's bug, please report it",
 }
 WARNINGS = ("idempotent", "no-leak", "goal", "current-image")
-"""The invariants that an operator may violate on purpose, if it does so without any fault."""
+"""The invariants whose violation leaves a final state to compare, and may be on purpose."""
 SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
 """The invariants whose violation no longer wait can undo."""
 NOISE = ("events", "leases")
@@ -174,18 +175,8 @@ class Timing:
     final_wait_s: float = 0.0
 
 
-class SecretValue(NamedTuple):
-    """One value of a Secret, by its key in ``data``."""
-
-    name: str
-    secret: Key
-
-    def __str__(self) -> str:
-        return f"{self.name} of {self.secret}"
-
-
 class Facts(NamedTuple):
-    """The typed facts of a violation, so that no logic reads its text.
+    """The typed facts of a violation that a program states itself, with ``Record.violate``.
 
     Attributes:
         detail: The end of the text, if that varies between runs with one cause.
@@ -211,7 +202,7 @@ class OperatorViolation(Violation):
 
 
 def facts_of(violation: Violation) -> Facts:
-    """Return the facts of a violation; one that a program has made itself has none."""
+    """Return the facts of a violation, or empty facts if it was given none."""
     return violation.facts if isinstance(violation, OperatorViolation) else NO_FACTS
 
 
@@ -227,6 +218,8 @@ def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violatio
 @define
 class Record:
     """Everything that was observed in one run of an operator test.
+
+    ``violations``, ``leaks`` and ``hot_loop`` are a view of what the judge made of the run.
 
     Attributes:
         moments: The requests, watch events, store changes and remarks, in order.
@@ -248,6 +241,7 @@ class Record:
         image_doubts: Why Docker or Podman may have a newer one of those images, by name.
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
+        incidents: The observations besides ``moments``, such as the end of each wait.
     """
 
     seed: int
@@ -273,12 +267,13 @@ class Record:
     pod_refusals: list[float] = field(factory=list, kw_only=True, repr=False)
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
+    incidents: list[Incident] = field(factory=list, kw_only=True, repr=False)
 
     breaches = OldAttribute()
     struck = OldAttribute()
 
     def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
-        """Record the first violation of ``invariant``, at the time of the last moment.
+        """Add a violation in a program's own words, unless ``invariant`` has one already.
 
         Its text is ``text``, followed by ``facts.detail``.
         """

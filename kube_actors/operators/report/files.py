@@ -36,9 +36,11 @@ from kube_actors.operators.record import (
     is_write,
     readable,
 )
+from kube_actors.operators.report.diagnosis import Diagnosis
 from kube_actors.operators.report.regression import regression_tests
 from kube_actors.operators.report.timeline import Entry, changed_fields, entries_of, recording_of
-from kube_actors.operators.report.verdict import Diagnosis, Verdict
+from kube_actors.operators.report.verdict import Verdict
+from kube_actors.operators.report.wording import describe_unmet
 from kube_actors.serialization import (
     ANY_FILE,
     EMPTY_FILE,
@@ -185,6 +187,7 @@ def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
         f"Scenario {finding.scenario}: {finding.steps}" if finding.scenario else "",
         *(Text(fault, "fault") for fault in finding.circumstances),
         Text(error.text, "failed") if error else "",
+        *(f"Not ready: {describe_unmet(pod)}" for pod in finding.unready_pods),
         Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
         *(
             Text(f"Same symptom, other cause: finding {other}", href=f"#finding-{other}")

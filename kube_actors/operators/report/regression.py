@@ -8,8 +8,7 @@ from typing import Any
 
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import WARNINGS
-from kube_actors.operators.report.verdict import Diagnosis
+from kube_actors.operators.report.diagnosis import Diagnosis
 from kube_actors.operators.runners import as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
@@ -67,7 +66,7 @@ def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
         arguments = [f"inject={_literal(points)}", f"seeds=[{seed}]"]
     else:
         arguments = [f"seeds=[{seed}]" if finding.run else "seeds=0"]
-    warning = not finding.faults and finding.invariant in WARNINGS
+    warning = not finding.faults and finding.symptom.is_warning
     return [*arguments, "strict=True"] if strict or warning else arguments
 
 

@@ -37,9 +37,16 @@ _REMEDIES = (
 )
 
 
+def describe_start_cause(record: Record) -> str:
+    """Say in one line why the operator did not start."""
+    if "alive" in record.violations:
+        return record.violations["alive"].text
+    return "; ".join(violation.text for violation in record.violations.values())
+
+
 def describe_start_failure(record: Record) -> str:
     """Return the cause, the end of the operator's output and a remedy."""
-    cause = record.violations["alive"].text
+    cause = describe_start_cause(record)
     lines = [line.expandtabs(4)[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][
         -_LINES_MAX:
     ]

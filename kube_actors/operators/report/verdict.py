@@ -3,45 +3,35 @@
 from collections import Counter
 from typing import NamedTuple
 
-from attrs import Factory, define, evolve, field, frozen
+from attrs import Factory, define, field
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
-from kube_actors.campaign import Exempted, Finding, describe_exemptions
+from kube_actors.campaign import Exempted, describe_exemptions
 from kube_actors.faults import Evidence
 from kube_actors.operators.judge import (
-    Failure,
+    DRIFT,
+    ORACLE,
     Gap,
     Mask,
-    exempted_by_mask,
+    has_done_main_job,
     matched_patterns,
+    review,
+    schedules,
     unmatched_patterns,
-    without_reported,
+    updates,
 )
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
-from kube_actors.operators.record import (
-    INVARIANTS,
-    CleanUpStarted,
-    Exited,
-    Facts,
-    Record,
-    Remark,
-    RestartRequested,
-    StepTaken,
-    Timing,
-    written,
-)
-from kube_actors.operators.report.wording import describe_unmatched
+from kube_actors.operators.record import INVARIANTS, Record, written
+from kube_actors.operators.report import notes
+from kube_actors.operators.report.diagnosis import Diagnosis, diagnose
 from kube_actors.serialization import printable
 
-_LISTED_MAX = 4
 _GAPS = {
     Gap.NO_FAULT: "no fault was injected (to test without faults, give --runs 0)",
     Gap.OUT_OF_TIME: "no fault was injected before the time was up (give a longer --time)",
     Gap.NO_SCENARIO: "no scenario was run (give a longer --time, or choose other scenarios)",
     Gap.NOTHING_COMPARED: "all that the operator wrote is exempted (give --expect to check it)",
 }
-_AFTER_RESTART = ("idempotent", "finalizers", "no-leak", "alive", "quiescence")
-"""The invariants that are still checked once the test has restarted the operator."""
 _NOTHING_HAPPENED = (
     "the operator had nothing to do, so a pass proves little: give --example or --step"
 )
@@ -56,93 +46,6 @@ class RunResult(NamedTuple):
     finding: int | None = None
     scenario: str = ""
     happened: tuple[InjectionPoint, ...] = ()
-
-
-@accepts_old_fields
-@frozen
-class Diagnosis(Failure):
-    """A ``Failure`` with its wording: one cause of failed runs, and the records behind it."""
-
-    again = OldAttribute()
-    mishaps = OldAttribute()
-    oracle = OldAttribute()
-
-    @property
-    def steps(self) -> str:
-        """The user's steps in one line."""
-        return "; ".join(
-            event.text
-            for _, step, event in self.record.moments
-            if step and isinstance(event, StepTaken)
-        )
-
-    @property
-    def circumstances(self) -> list[str]:
-        """Everything besides the steps that the test did to the operator before the violation."""
-        violation = self.record.violations[self.invariant]
-        remarks = [
-            what
-            for _, step, what in self.record.moments
-            if isinstance(what, Remark) and step <= violation.step
-        ]
-        lines = self.record.injected
-        if RestartRequested() in remarks and self.invariant in _AFTER_RESTART:
-            deleted = self.invariant != "idempotent" and CleanUpStarted() in remarks
-            then = ", then deleted the steps' objects" if deleted else ""
-            lines.append(f"after the last step, the test killed and restarted the operator{then}")
-        lines = lines or ["it takes no fault at all"]
-        exits = [each for each in remarks if isinstance(each, Exited)]
-        if exits and self.invariant != "alive":
-            lines.append(f"the operator exited, and was restarted: {exits[0].reason[:300]}")
-        return lines
-
-    def to_finding(self) -> Finding:
-        """Return the finding that a campaign reports."""
-        record = self.record
-        violation = evolve(record.violations[self.invariant], faults=tuple(record.injected))
-        details = map(str, self.differences)
-        return Finding.of(self.scenario, record.seed, violation, self.replay, details)
-
-    def lines(self) -> list[str]:
-        """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
-        rows = [row for row in self.rows if row is not self.differences[0]]
-        more = 1 + len(rows) - _LISTED_MAX
-        kinds = Counter(point.fault for trigger in self.also for point in set(trigger.faults))
-        other_faults = ", ".join(f"{name} ({count})" for name, count in kinds.items())
-        other_scenarios = [
-            *dict.fromkeys(
-                trigger.scenario for trigger in self.also if trigger.scenario != self.scenario
-            )
-        ]
-        lines = [f"{self.invariant}: {self.text}"]
-        lines += [f"and {row}" for row in rows[: _LISTED_MAX - 1]]
-        if more > 0:
-            lines.append(f"and {more} more differences")
-        lines.append(f"it must hold that {INVARIANTS[self.invariant]}")
-        if self.scenario:
-            lines.append(f"scenario {self.scenario}: {self.steps}")
-        lines += self.circumstances
-        if error := self.error:
-            lines.append(f"last exception: {error.text[:300]}")
-        if not self.repeats:
-            lines.append("a second run did not show it: it depends on timing")
-        if self.recurrence:
-            recurred, repetitions = self.recurrence
-            lines.append(f"it recurred in {recurred} of {repetitions} repetitions")
-        if other_faults:
-            situations = ", ".join(dict.fromkeys(cause.situation for cause in self.causes))
-            lines.append(f"same cause ({situations}), in further runs: {other_faults}")
-        if symptoms := [*dict.fromkeys(run.symptom for run in self.also if run.symptom)]:
-            lines.append(f"its other symptoms: {abbreviate(symptoms, '; ')}")
-        if other_scenarios:
-            lines.append(f"also in: {abbreviate(other_scenarios, ', ')}")
-        if self.replay:
-            lines.append(f"replay: {self.replay}")
-        lines += [f"id: {identifier}" for identifier in self.ids]
-        return lines
-
-    def __str__(self) -> str:
-        return "\n    ".join(map(printable, self.lines()))
 
 
 @accepts_old_fields
@@ -173,6 +76,9 @@ class Verdict:
         exempted: What its runs showed, and why that is no finding. See ``exemptions``.
         gap: Why it is no pass even without findings.
         matched_patterns: The patterns of ``ignore`` that matched something in one of the runs.
+        comparisons: How many scenarios made each comparison that the search has scenarios for.
+        unmeasured: The scenarios that could not be compared with direct creation.
+        is_exhaustive: Whether the search has no scenario or injection point left to try.
     """
 
     fault_free: Record
@@ -197,6 +103,9 @@ class Verdict:
     exempted: set[Exempted] = field(factory=set, kw_only=True, repr=False)
     gap: Gap | None = field(default=None, kw_only=True)
     matched_patterns: set[str] = field(factory=set, kw_only=True, repr=False)
+    comparisons: dict[str, int] = field(factory=dict, kw_only=True, repr=False)
+    unmeasured: list[updates.Unmeasured] = field(factory=list, kw_only=True, repr=False)
+    is_exhaustive: bool = field(default=False, kw_only=True, repr=False)
 
     faultless = OldAttribute()
 
@@ -206,14 +115,10 @@ class Verdict:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
     def doubt_images(self, record: Record) -> None:
-        """Warn, once for each, of the images in a run of which an engine may have a newer one."""
-        name = "current-image"
-        for image, doubt in record.image_doubts.items():
-            run = evolve(record, violations={})
-            run.violate(name, f"the image {image} may be outdated", Facts(f": {doubt}"))
-            warning = Diagnosis(name, (), run)
-            is_wanted = not (self.test and name in self.test.without)
-            if is_wanted and all(known.id != warning.id for known in self.warnings):
+        """Warn, once for each, of the images in a run of which an engine may have a newer build."""
+        for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
+            warning = diagnose(symptom, record)
+            if all(known.id != warning.id for known in self.warnings):
                 self.warnings.append(warning)
 
     @property
@@ -224,8 +129,12 @@ class Verdict:
     @property
     def exemptions(self) -> list[Exempted]:
         """Every use of an exemption: those of ``exempted``, and what ``mask`` has learned."""
-        exempted = self.exempted.union(exempted_by_mask(self.mask, self.fault_free))
-        return sorted(without_reported(exempted, (*self.findings, *self.accepted, *self.warnings)))
+        return sorted(self.exempted.union(review.exempted_by_mask(self.mask, self.fault_free)))
+
+    @property
+    def not_measured(self) -> list[str]:
+        """Describe, line by line, the comparisons that were skipped or that compared nothing."""
+        return list(notes.not_measured(self.unmeasured, {} if self.findings else self.comparisons))
 
     @property
     def headline(self) -> str:
@@ -244,9 +153,20 @@ class Verdict:
             text = "the operator passes the fault-free runs (no fault was injected)"
         if not self.findings and any(warning.invariant == "goal" for warning in self.warnings):
             return f"{text}, but it never reached its goal"
-        count = len(self.warnings)
-        noun = "warning" if count == 1 else "warnings"
-        return f"{text}, with {count} {noun}" if count else text
+        if count := len(self.warnings):
+            text += f", with {count} {'warning' if count == 1 else 'warnings'}"
+        if self.passed and self._lacks_main_job:
+            return f"{text}, but it never did its main job: it wrote no object except the steps'"
+        if self.passed and self.not_measured:
+            return f"{text}, but some comparisons were not measured"
+        return text
+
+    @property
+    def _lacks_main_job(self) -> bool:
+        """True if the operator only edited its input, and the user expects nothing of that."""
+        if not self.test or self.test.expect:
+            return False
+        return not has_done_main_job(self.fault_free, len(self.test.steps))
 
     @property
     def ids(self) -> set[str]:
@@ -264,10 +184,12 @@ class Verdict:
             f"in {_runs(self.missed)} no fault reached its injection point" if self.missed else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
             describe_exemptions(self.exemptions),
+            notes.learned(self.mask),
             _describe_scratch_files(self.fault_free),
             self.lines,
             *self.notes,
             *dict.fromkeys(remark.text for remark in remarks if remark.who == "note"),
+            *self.not_measured,
         ]
         return list(filter(None, lines))
 
@@ -285,8 +207,7 @@ class Verdict:
                 "expect": test.expect,
                 "always": test.always,
                 "race": self.fault_free_runs > 1,
-                "path-independence": test.example,
-                "drift": test.example,
+                **{name: self.comparisons.get(name) for name in (ORACLE, DRIFT)},
                 "current-image": test.runtime,
                 **dict.fromkeys(("final-state", "no-loss"), self.runs),
                 **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
@@ -301,11 +222,11 @@ class Verdict:
         compared = ", ".join(sorted(written(self.fault_free)))
         unmatched = unmatched_patterns(test, self.fault_free, self.matched_patterns)
         return [
-            *(describe_unmatched(pattern, similar) for pattern, similar in unmatched.items()),
+            *(notes.unmatched(pattern, similar) for pattern, similar in unmatched.items()),
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
             "" if compared or test.steps else _NOTHING_HAPPENED,
-            describe_timing(timing) if timing else "",
+            notes.waits(timing) if timing else "",
             f"not checked: {', '.join(sorted(test.without))}" if test.without else "",
         ]
 
@@ -320,8 +241,10 @@ class Verdict:
             return ""
         return f"injection points: {injected.total()} of {possible.total()} ({kinds})"
 
-    def __str__(self) -> str:
-        lines = [self.headline]
+    @property
+    def details(self) -> list[str]:
+        """The findings, accepted findings and warnings, as text that is safe to print."""
+        lines = []
         for number, finding in enumerate(self.findings, 1):
             lines.append(f"{number:>2}. {finding}")
             if alike := self.same_symptom(finding):
@@ -330,8 +253,10 @@ class Verdict:
             printable(f"accepted: {finding.text} ({', '.join(finding.ids)})")
             for finding in self.accepted
         ]
-        lines += [f"warning: {warning}" for warning in self.warnings]
-        return "\n".join((*lines, *map(printable, self.coverage)))
+        return lines + [f"warning: {warning}" for warning in self.warnings]
+
+    def __str__(self) -> str:
+        return "\n".join((self.headline, *self.details, *map(printable, self.coverage)))
 
     def same_symptom(self, finding: Diagnosis) -> list[int]:
         """Return the numbers, counted from 1, of the other findings that have the same symptom."""
@@ -340,12 +265,6 @@ class Verdict:
             for number, other in enumerate(self.findings, 1)
             if other is not finding and other.cause.same_symptom(finding.cause)
         ]
-
-
-def abbreviate(items: list[str], separator: str) -> str:
-    """Join the first few items, and count the others."""
-    more = len(items) - _LISTED_MAX
-    return separator.join(items[:_LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
 
 
 class OperatorBroken(AssertionError):
@@ -360,21 +279,9 @@ def _describe_scratch_files(record: Record) -> str:
     """Name the files of an operator that seems to write nothing."""
     if record.wrote or not record.files:
         return ""
-    return f"files in its volumes that do not count as work: {abbreviate([*record.files], ', ')}"
+    files = notes.abbreviate([*record.files], ", ")
+    return f"files in its volumes that do not count as work: {files}"
 
 
 def _runs(count: int) -> str:
     return "1 run" if count == 1 else f"{count} runs"
-
-
-def describe_timing(timing: Timing) -> str:
-    """Describe the waits and their reasons in one line."""
-    learned = {
-        "poll period": max(timing.polls_s.values(), default=0),
-        "lease": timing.lease_s,
-        "back-off": timing.backoff_s,
-        "slowest step": max(timing.steps_s, default=0),
-    }
-    reasons = ", ".join(f"{name} {value:.0f} s" for name, value in learned.items() if value >= 1)
-    text = f"waited up to {timing.settle_s:.0f} s to converge"
-    return f"{text}; learned {reasons}" if reasons else text

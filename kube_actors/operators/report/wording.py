@@ -3,10 +3,51 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from kube_actors.operators.judge import Loss, Sign, Unmet
-from kube_actors.operators.record import COUNT, Key, truncated
+from kube_actors.operators.judge import Doubt, Flaw, Sign, Symptom, Unmet
+from kube_actors.operators.record import COUNT, HOT_LOOP_WINDOW_S, IncidentType, truncated
 
-ONLY_THIS_SCHEDULE = "; another fault-free schedule passed, so this is a race"
+_SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
+    IncidentType.HOT_LOOP: f"`{{s.subject}}` came {{s.count}} times within {HOT_LOOP_WINDOW_S} s",
+    IncidentType.NO_QUIESCENCE: "there is no end of changes; its last write: {last_write}",
+    IncidentType.LIVELOCK: "it spins without waiting for anything: {s.subject}",
+    IncidentType.EXIT_AT_START: "it ends: {s.subject}",
+    IncidentType.API_UNUSED: "it asks nothing of the API: does it read $KUBECONFIG?",
+    IncidentType.CRD_ABSENT: "it never installs the CRD of {s.subject}",
+    IncidentType.WEBHOOK_DOWN: "its webhook does not answer: {s.subject}",
+    IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
+    IncidentType.SECRET_LOGGED: "{s.logged[0]} is in its output",
+    Flaw.CRASH_LOOP: "it has ended {s.count} times, at last: {s.detail}",
+    Flaw.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
+    Flaw.DIFFERENCE: "{s.differences[0]}",
+    Flaw.REPLACED_PASSWORD: "a restart replaced a password: {s.differences[0]}",
+    Flaw.LEAK: "{s.key} is still there after the user deleted everything",
+    Flaw.LOSS: (
+        "{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: what it held is lost"
+    ),
+    Flaw.UNMET_GOALS: "{goals}",
+    Flaw.UNCOMPARED_WORK: (
+        "it wrote {listed} only in the first fault-free run, so they are not compared"
+    ),
+    Flaw.RACE: "{s.differences[0].key}: {field} is {outcomes} of the fault-free runs",
+    Flaw.STALE_IMAGE: "the image {s.subject} may be outdated: {s.detail}",
+    Flaw.UPDATE_DIFFERS: "{s.differences[0]} as after direct creation",
+    Flaw.UPDATE_STUCK: "{goals}, unlike after direct creation",
+    Flaw.ONLY_RESTART_REPAIRS: (
+        "only a restart of the operator repairs its {s.key.resource}: {damage} for {s.count} s"
+    ),
+    Flaw.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended: {damage}",
+}
+"""Any other symptom is described by the message that it came with."""
+_DOUBTS: Mapping[Doubt, str] = {
+    Doubt.OFFLINE: "it may be waiting for its server",
+    Doubt.NEEDS_SERVER: "the update may need a real server: {listed}",
+    Doubt.NEEDS_REAL_PODS: (
+        "the update may need a real server: {listed} (--runtime oci runs the pods' images)"
+    ),
+    Doubt.NOT_RETRIED: "it is not retried, so this may be only kopf's record of an undone change",
+    Doubt.IGNORES_UPDATES: "it ignores most updates, which may be intended",
+}
+_ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"
 _GOALS_MAX = 3
 _MESSAGE_MAX = 160
 _SIGNS: Mapping[Sign, str] = {
@@ -27,7 +68,27 @@ _SIGNS: Mapping[Sign, str] = {
     Sign.LOGGED_LAST: "its last action was to log {message}",
     Sign.LOGGED_REPEATEDLY: "it keeps logging {message}",
 }
-"""The ids of findings are hashes of these sentences, and users store them."""
+
+
+def describe(symptom: Symptom) -> str:
+    """Describe a symptom in one line."""
+    templates = [_SYMPTOMS.get(symptom.kind, "{s.subject}{s.detail}")]
+    if symptom.doubt:
+        templates.append(_DOUBTS[symptom.doubt])
+    if symptom.is_race:
+        templates.append(_ONLY_THIS_SCHEDULE)
+    path = symptom.differences[0].path if symptom.differences else ""
+    counts = Counter(symptom.names).most_common()
+    return "; ".join(templates).format(
+        s=symptom,
+        names=list(symptom.names),
+        listed=", ".join(symptom.names),
+        last_write=[symptom.subject] if symptom.subject else [],
+        goals=_describe_goals(symptom.goals),
+        field="the count" if path == COUNT else path,
+        outcomes=", ".join(f"{value or 'absent'} in {count}" for value, count in counts),
+        damage=f"{symptom.key} stays {'edited' if symptom.subject else 'deleted'}",
+    )
 
 
 def describe_unmet(unmet: Unmet) -> str:
@@ -42,25 +103,7 @@ def describe_unmet(unmet: Unmet) -> str:
     return text
 
 
-def describe_goals(goals: Sequence[Unmet]) -> str:
+def _describe_goals(goals: Sequence[Unmet]) -> str:
     """Describe the first few signs of unfinished work, and count the others."""
     more = f"; and {len(goals) - _GOALS_MAX} more" if len(goals) > _GOALS_MAX else ""
     return "; ".join(map(describe_unmet, goals[:_GOALS_MAX])) + more
-
-
-def describe_loss(lost: Loss) -> str:
-    """Describe a violation of ``no-loss``."""
-    return f"{lost.key} was deleted {lost.times} times, not {lost.allowed}: what it held is lost"
-
-
-def describe_unmatched(pattern: str, similar: str) -> str:
-    """Warn of a pattern that ignores nothing; ``similar`` is one that would match, or ""."""
-    advice = f": did you mean {similar!r}?" if similar else ""
-    return f"warning: --ignore {pattern!r} matched nothing in these runs{advice}"
-
-
-def describe_race(key: Key, path: str, values: Sequence[str]) -> str:
-    """Describe a field by its value in each fault-free run; "" stands for an absent one."""
-    counts = Counter(values).most_common()
-    outcomes = ", ".join(f"{value or 'absent'} in {count}" for value, count in counts)
-    return f"{key}: {'the count' if path == COUNT else path} is {outcomes} of the fault-free runs"

@@ -1,7 +1,7 @@
 """The second stage: drives a fresh cluster, the operator and its faults, and records what happens.
 
-It knows nothing of how runs are compared. The search hands it ``Oracles``, which it asks when it
-may stop waiting.
+A run knows nothing of how runs are compared. The search hands it a ``Judge``, which it asks only
+whether it may stop waiting.
 """
 
 from typing import TYPE_CHECKING

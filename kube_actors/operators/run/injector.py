@@ -23,7 +23,6 @@ _RULES: Mapping[str, tuple[FaultRule, ...]] = {
     "api-expire-watch": (FaultRule("hold-event", delay_s=0), FaultRule("expire-watch")),
 }
 """The API rules that carry out each fault; the first one marks the injection point."""
-_EXITS_EXCUSED_PER_FAULT = 3
 
 
 class Injector:
@@ -154,5 +153,4 @@ class Injector:
 
     def _record_injection(self, point: InjectionPoint, hit: str) -> None:
         self.happened.add(self._faults.index(point))
-        self._supervisor.tolerated_exits += _EXITS_EXCUSED_PER_FAULT
         self._observer.remark(point.injected(hit))

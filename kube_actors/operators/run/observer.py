@@ -17,14 +17,13 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.operators.plan import OperatorTest, failure, first_failing
 from kube_actors.operators.record import (
-    NO_FACTS,
+    HOT_LOOP_WINDOW_S,
     NOISE,
-    WARNINGS,
     Change,
-    Facts,
+    Incident,
+    IncidentType,
     Key,
     Moment,
-    OperatorViolation,
     Record,
     Remark,
     SecretValue,
@@ -38,7 +37,6 @@ from kube_actors.operators.runners import A_POD, Output
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
 
-_WINDOW_S = 10
 _WRITES_MAX, _READS_MAX = 100, 1000
 """The repetitions of one request within a window that count as a hot loop, and end the run."""
 _SECRET_MIN = 4
@@ -56,7 +54,8 @@ class Observer:
         state: The same as ``objects``, but with the values of Secrets hashed.
         secrets: The values of Secrets, plain and in base64.
         step: The current step of the scenario. Changes are not recorded until it reaches 0.
-        scenario: A cancel scope, cancelled when a violation makes it useless to continue.
+        scenario: A cancel scope, cancelled once the judge finds it useless to continue.
+        may_stop: Asks the judge about the latest incident.
         heal_faults: Ends the lasting faults, and returns whether there were any.
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
@@ -78,6 +77,7 @@ class Observer:
         self.pulled_s = 0.0
         self.latency_rules: Collection[str] = ()
         self.scenario = anyio.CancelScope()
+        self.may_stop: Callable[[], bool] = lambda: False
         self.heal_faults: Callable[[], bool] = lambda: False
         self._began_s = self._window_start_s = self.last_activity_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
@@ -110,16 +110,11 @@ class Observer:
         self._next_moment = self._next_moment or anyio.Event()
         return self._next_moment
 
-    def violate(self, invariant: str, text: str, facts: Facts = NO_FACTS) -> None:
-        """Record a violation, and end the scenario unless it is only a warning.
-
-        Does nothing if ``text`` is empty or the test has disabled ``invariant``.
-        """
-        if text and invariant not in self._test.without:
-            if self._record.violations.keys() <= set(WARNINGS):
-                self._record.violate(invariant, text, facts)
-            if invariant not in WARNINGS:
-                self.scenario.cancel()
+    def observe(self, incident: Incident) -> None:
+        """Record an incident, and end the scenario if the judge needs no more of it."""
+        add_incident(self._record, incident)
+        if self.may_stop():
+            self.scenario.cancel()
 
     def remark(self, remark: Remark) -> None:
         """Record an event outside the API, such as a restart. A note is no activity."""
@@ -140,7 +135,10 @@ class Observer:
         """Record a request, a watch event or an injected fault."""
         if line.rule in self.latency_rules:
             return
-        if anyio.current_time() > self._window_start_s + _WINDOW_S * self._test.operator.pace:
+        if (
+            anyio.current_time()
+            > self._window_start_s + HOT_LOOP_WINDOW_S * self._test.operator.pace
+        ):
             self._request_counts = Counter()
             self._window_start_s = anyio.current_time()
         # A repeated request is probably from a timer, so it does not prevent quiescence.
@@ -158,21 +156,20 @@ class Observer:
             self._request_counts[line.about] += 1
             times = self._request_counts[line.about]
             if times == (_WRITES_MAX if is_write(line) else _READS_MAX):
-                self.on_not_quiescent(f"`{line.about}` came {times} times within {_WINDOW_S} s")
-                self._record.hot_loop = "quiescence" in self._record.violations
+                self.on_not_quiescent(Incident(IncidentType.HOT_LOOP, line.about, times))
             elif failed and times >= _WRITES_MAX // 10:
                 self.heal_faults()
 
-    def on_not_quiescent(self, text: str, detail: str = "") -> None:
+    def on_not_quiescent(self, incident: Incident) -> None:
         """Handle an operator that does not stop sending requests.
 
         Retrying is correct while a fault lasts, so active faults are healed. If there are none,
-        ``text`` and ``detail`` are reported as a violation of ``quiescence``.
+        the ``incident`` is recorded.
         """
         if self.heal_faults():
             self._request_counts.clear()
         else:
-            self.violate("quiescence", text, Facts(detail))
+            self.observe(incident)
 
     async def follow(self, store: Store) -> None:
         """Watch the store and record every change until cancelled, reconnecting if masters die."""
@@ -243,10 +240,10 @@ class Observer:
                 self._check_always()
 
     def _check_always(self) -> None:
-        checks = self._test.always
+        checks = () if "always" in self._test.without else self._test.always
         if text := failure(checks, self.objects, skip_unknown=True):
             index = first_failing(checks, self.objects, skip_unknown=True)
-            self.violate("always", text, Facts(check=index))
+            self.observe(Incident(IncidentType.CHECK_FAILED, text, check=index))
 
     def _redact(self, key: Key, secret: Object) -> Object:
         for name, value in (secret.get("data") or {}).items():
@@ -279,15 +276,18 @@ def lock_duration_s(obj: Object) -> float:
         return 0.0
 
 
+def add_incident(record: Record, incident: Incident) -> None:
+    """Append an incident to a record, after its latest moment."""
+    record.incidents.append(evolve(incident, position=len(record.moments)))
+
+
 def redact(record: Record, secret: str, replacement: str) -> None:
-    """Replace a secret in a record's log, violations and remarks."""
+    """Replace a secret in a record's log, incidents and remarks."""
     record.log = record.log.replace(secret, replacement)
-    for name, violation in record.violations.items():
-        violation = evolve(violation, text=violation.text.replace(secret, replacement))
-        if isinstance(violation, OperatorViolation):
-            detail = violation.facts.detail.replace(secret, replacement)
-            violation = evolve(violation, facts=violation.facts._replace(detail=detail))
-        record.violations[name] = violation
+    record.incidents = [
+        evolve(incident, subject=incident.subject.replace(secret, replacement))
+        for incident in record.incidents
+    ]
     record.moments = [
         moment._replace(what=redact_remark(moment.what, secret, replacement))
         if isinstance(moment.what, Remark)

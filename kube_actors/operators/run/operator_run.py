@@ -1,9 +1,9 @@
-"""One run: a fresh cluster, the operator, the scenario with its faults, and then the oracles."""
+"""One run: a fresh cluster, the operator, the scenario with its faults, and the clean-up."""
 
 import logging
 import math
 import shutil
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, partial
 from pathlib import Path
@@ -32,16 +32,15 @@ from kube_actors.operators.plan import (
     unknown_name,
 )
 from kube_actors.operators.record import (
-    NO_FACTS,
     VOLUME_FILES,
     Change,
     CleanUpStarted,
-    Facts,
+    Incident,
+    IncidentType,
     Key,
     NamespacesDenied,
     Record,
     RestartRequested,
-    State,
     StepTaken,
     Timing,
     is_write,
@@ -50,7 +49,7 @@ from kube_actors.operators.record import (
     with_spellings,
 )
 from kube_actors.operators.run.injector import Injector
-from kube_actors.operators.run.observer import Observer, TimedOutput, redact
+from kube_actors.operators.run.observer import Observer, TimedOutput, add_incident, redact
 from kube_actors.operators.run.real_pods import RealPods, pod_network_of
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
@@ -71,37 +70,28 @@ _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 """The longest delay of a request and of a watch event, as shares of the quiet period."""
 
 
-class Oracles(Protocol):
-    """What a run asks, to know when it may stop waiting. A description is "" if all is well."""
+class Judge(Protocol):
+    """What a run asks, to know when it may stop waiting."""
 
     @property
     def fault_free(self) -> Record | None:
-        """The run whose final state this one must reach, if there is one."""
+        """The run whose final state and timing this run must match, if there is one."""
 
     def matters(self, change: Change) -> bool:
         """Check whether a change alters anything that is compared."""
 
-    def may_remain(self, key: Key, state: State) -> bool:
-        """Check whether an object may outlive the user's objects."""
+    def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
+        """Check whether a longer wait has nothing to gain, if the ``wait`` ended like this."""
 
-    def difference(self, record: Record) -> str:
-        """Describe how the end of a run differs from that of ``fault_free``."""
-
-    def expecting(self, record: Record) -> "Oracles":
-        """Return the oracles for which ``record`` is the fault-free run."""
-
-    def loss(self, record: Record, test: OperatorTest) -> str:
-        """Describe an object that the operator deleted more often than without faults."""
-
-    def lack_of_progress(self, record: Record, changed: Collection[str]) -> str:
-        """Describe why the operator cannot work on the resources that the steps ``changed``."""
+    def may_stop_run(self, record: Record) -> bool:
+        """Check whether the run's latest incident makes the rest of the scenario useless."""
 
 
 class Variant(NamedTuple):
     """The settings of a run that shares only the cluster's boot with the fault-free run."""
 
     steps: Sequence[Step] | None
-    oracles: Oracles
+    judge: Judge
     timing: Timing
 
 
@@ -125,16 +115,16 @@ class OperatorRun(ClusterRun[Record]):
         test: OperatorTest,
         seed: int,
         faults: Sequence[InjectionPoint],
-        oracles: Oracles,
+        judge: Judge,
         timing: Timing | None = None,
         schedule: int = 0,
     ) -> None:
         super().__init__(seed, real_time=test.operator.real_time)
         self._faults = list(faults)
-        fault_free = oracles.fault_free
+        fault_free = judge.fault_free
         self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
         self._test = test
-        self._oracles = oracles
+        self._judge = judge
         self._schedule = schedule
         self.record = Record(seed, timing=self._timing)
         self._output = TimedOutput(self.record)
@@ -156,10 +146,10 @@ class OperatorRun(ClusterRun[Record]):
                 f"it cannot run on virtual time, for {reason}: try it as a process"
             ) from None
         except determinism.Livelock as error:
-            self.record.violate("quiescence", f"it spins without waiting for anything: {error}")
+            add_incident(self.record, Incident(IncidentType.LIVELOCK, str(error)))
 
     def logged(self, record: logging.LogRecord) -> None:
-        """Report a crash in the cluster as a violation."""
+        """Record a crash in the cluster."""
         if record.levelno < logging.ERROR:
             return
         if record.exc_info and record.exc_info[1]:
@@ -172,7 +162,7 @@ class OperatorRun(ClusterRun[Record]):
         # A crash during the shutdown comes too late for the redaction in ``outcome``.
         for secret, key in with_spellings(self._observer.secrets, text).items():
             text = text.replace(secret, f"‹{key}›")
-        self.record.violate("internal-error", text)
+        add_incident(self.record, Incident(IncidentType.CLUSTER_ERROR, text))
 
     def suspend(self) -> bool:
         """End the operator's process, and remove the files that this fork made for it."""
@@ -201,7 +191,7 @@ class OperatorRun(ClusterRun[Record]):
     def _adopt(self, request: tuple[Sequence[InjectionPoint], Variant | None]) -> None:
         self._faults[:], variant = request
         if variant:
-            steps, self._oracles, self._timing = variant
+            steps, self._judge, self._timing = variant
             self.record.timing = self._timing
             if steps is not None:
                 self._test.steps = list(steps)
@@ -209,13 +199,14 @@ class OperatorRun(ClusterRun[Record]):
 
     @property
     def _is_first_run(self) -> bool:
-        return not self._timing.learned and self._oracles.fault_free is None
+        return not self._timing.learned and self._judge.fault_free is None
 
     def make_cluster(self) -> Cluster:
         """Start the record's clock, and return the cluster."""
         test = self._test
         operator = self._test.operator
         self._observer = Observer(test, self.record)
+        self._observer.may_stop = lambda: self._judge.may_stop_run(self.record)
         self._output.clock = self._observer.clock
         single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
         if getattr(operator, "skips_idle", False):
@@ -276,7 +267,7 @@ class OperatorRun(ClusterRun[Record]):
         self._waiter = Waiter(
             test,
             self._timing,
-            self._oracles.matters,
+            self._judge.matters,
             self.record,
             observer,
             self._supervisor,
@@ -315,11 +306,11 @@ class OperatorRun(ClusterRun[Record]):
 
     @contextmanager
     def observing(self) -> Iterator[None]:
-        """End the scenario at its first violation, and record the state at that moment."""
+        """End the scenario once the judge has seen enough, and record the state at that moment."""
         with self._observer.scenario:
             yield
         self.cluster.app.faults.listeners.clear()
-        if not self.record.end:
+        if not self.record.end or self.record.end is self._observer.state:
             self._record_end()
         self.record.lasted_s = self._output.clock()
 
@@ -336,41 +327,40 @@ class OperatorRun(ClusterRun[Record]):
             await self._run_step(step)
 
     async def recover(self) -> None:
-        """Check the final state, then delete the user's objects and look for leaks."""
-        await self._check_final_state()
+        """Await the final state, then delete the user's objects and record what remains."""
+        await self._await_final_state()
         self.cluster.faults.heal()
-        await self._check_cleanup(self._initial_keys)
+        await self._clean_up(self._initial_keys)
 
     def outcome(self) -> Record:
-        """Check the operator's output for secrets, and redact them throughout the record."""
-        record, test, public = self.record, self._test, self._observer.public_secrets()
+        """Record the secrets in the operator's output, and redact them throughout the record."""
+        record, public = self.record, self._observer.public_secrets()
         secrets = {
             text: each for text, each in self._observer.secrets.items() if text not in public
         }
         record.log = self._output.getvalue().decode(errors="replace")
         texts = [remark.text for remark in record.remarks]
-        texts += [violation.text for violation in record.violations.values()]
+        texts += [incident.subject for incident in record.incidents]
         secrets = with_spellings(secrets, "\n".join((record.log, *texts)))
         public = with_spellings(public, record.log)
         redactions = {secret: f"‹{value}›" for secret, value in secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
         record.counts_refusals = not self.real_time or (
-            bool(self._pod and self._pod.has_private_network and not test.runtime)
+            bool(self._pod and self._pod.has_private_network and not self._test.runtime)
             and not any(isinstance(remark, NamespacesDenied) for remark in record.remarks)
         )
         names = (value for text, value in public.items() if text in record.log)
         record.logged_names = tuple(dict.fromkeys(names))
         for secret, value in secrets.items():
-            is_new = value.name not in test.logged_keys
-            if is_new and secret in record.log and "no-secret-logged" not in test.without:
+            if secret in record.log:
                 lines = "\n".join(line for line in record.log.splitlines() if secret in line)
                 beside = (
                     other
                     for text, other in secrets.items()
                     if text in lines or redactions[text] in lines
                 )
-                facts = Facts(logged=tuple(dict.fromkeys((value, *beside))))
-                record.violate("no-secret-logged", f"{value} is in its output", facts)
+                logged = tuple(dict.fromkeys((value, *beside)))
+                add_incident(record, Incident(IncidentType.SECRET_LOGGED, logged=logged))
             redact(record, secret, redactions[secret])
         return record
 
@@ -380,7 +370,7 @@ class OperatorRun(ClusterRun[Record]):
         if self._stuck_deletion():
             # Like kubectl, the user waits for a deletion to finish.
             observer.heal_faults()
-            await self._await_invariants(finalizers=self._describe_stuck_deletion)
+            await self._await(partial(self._wait_of, IncidentType.DELETION_AWAITED))
         observer.step += 1
         self._before_step(observer.step)
         observer.remark(StepTaken(step.text, is_deletion=bool(step.deleted)))
@@ -405,15 +395,14 @@ class OperatorRun(ClusterRun[Record]):
         if self._is_first_run and (step or not self._test.steps):
             await waiter.linger()
 
-    async def _check_final_state(self) -> None:
+    async def _await_final_state(self) -> None:
         """End the lasting faults, wait for the expected state, and save it as ``record.end``.
 
         The first fault-free run also validates the names in the user's checks, and restarts the
-        operator to check that this changes nothing.
+        operator to show whether that changes anything.
         """
         observer = self._observer
         test = self._test
-        fault_free = self._oracles.fault_free
         # A fault that has not been injected yet stays armed: the operator may be backing off.
         observer.heal_faults()
         await self._waiter.retries()
@@ -424,31 +413,30 @@ class OperatorRun(ClusterRun[Record]):
                 if problem := unknown_name(checks, observer.objects):
                     raise InvalidTest(f"{option}: {problem}")
         if self._is_first_run and test.steps:
-            await self._waiter.until(progress=lambda: "" if self.record.wrote else "no write yet")
-        if not fault_free and test.steps:
-            observer.violate(
-                "progress", self._oracles.lack_of_progress(self.record, self._user.changed)
-            )
-        await self._await_invariants(
-            finalizers=self._describe_stuck_deletion,
-            expect=lambda: failure(test.expect, observer.objects),
-            final_state=self._comparison(self._oracles),
-        )
+            await self._waiter.until(lambda: "progress" in test.without or self.record.wrote)
+        observer.observe(Incident(IncidentType.STEPS_ENDED, names=(*sorted(self._user.changed),)))
+
+        def final_wait() -> Incident:
+            self.record.end = observer.state
+            checks = () if "expect" in test.without else test.expect
+            message = failure(checks, observer.objects)
+            index = first_failing(checks, observer.objects) if message else None
+            wait = self._wait_of(IncidentType.FINAL_STATE_AWAITED)
+            return evolve(wait, subject=message, check=index)
+
+        await self._await(final_wait)
         self._record_end()
         observer.step += 1
-        if fault_free:
-            observer.violate("no-loss", self._oracles.loss(self.record, test))
-        elif self._is_first_run and "idempotent" not in test.without:
-            differs = self._comparison(self._oracles.expecting(self.record))
+        if self._is_first_run and "idempotent" not in test.without:
             observer.remark(RestartRequested())
             self._supervisor.kill()
-            await self._await_invariants(idempotent=differs)
+            await self._await(lambda: Incident(IncidentType.RESTART_AWAITED))
         await anyio.lowlevel.checkpoint()
 
-    async def _check_cleanup(self, initial_keys: set[Key]) -> None:
-        """Delete the user's objects, and check that those of the operator disappear too."""
+    async def _clean_up(self, initial_keys: set[Key]) -> None:
+        """Delete the user's objects, and wait until those of the operator disappear too."""
 
-        def remaining_keys() -> list[Key]:
+        def clean_up_wait() -> Incident:
             creations = {
                 (change.key, change.revision)
                 for change in self.record.changes
@@ -456,35 +444,15 @@ class OperatorRun(ClusterRun[Record]):
             }
             writes = ((key_of(line), line.version) for line in self.record.lines if is_write(line))
             created_by_operator = {key for key, _ in creations.intersection(writes)}
-            return sorted((self._observer.state.keys() & created_by_operator) - initial_keys)
-
-        def leaked_keys() -> list[Key]:
-            state = self._observer.state
-            return [key for key in remaining_keys() if not self._oracles.may_remain(key, state)]
-
-        def describe_leak() -> str:
-            keys = leaked_keys()
-            return f"{keys[0]} is still there after the user deleted everything" if keys else ""
+            remaining = sorted((self._observer.state.keys() & created_by_operator) - initial_keys)
+            return evolve(self._wait_of(IncidentType.CLEAN_UP_AWAITED), remaining=tuple(remaining))
 
         # The objects that a function step created are unknown, and so cannot be deleted.
         if self._user.applied and not any(step.done for step in self._test.steps):
             self._observer.remark(CleanUpStarted())
             await self._user.delete_applied(initial_keys)
-            self._waiter.awaits_polls = False  # The invariants say when all is gone.
-            await self._await_invariants(
-                finalizers=self._describe_stuck_deletion, no_leak=describe_leak
-            )
-            self.record.remaining = tuple(remaining_keys())
-            self.record.leaks = frozenset(key.resource for key in leaked_keys())
-
-    def _comparison(self, oracles: Oracles) -> Callable[[], str]:
-        """Return a function that describes how the state differs from the expected one."""
-
-        @lru_cache(1)
-        def difference(changes: int) -> str:
-            return oracles.difference(evolve(self.record, end=self._observer.state))
-
-        return lambda: difference(self._observer.changes)
+            self._waiter.awaits_polls = False  # The judge says when all is gone.
+            self.record.remaining = (await self._await(clean_up_wait)).remaining
 
     def _stuck_deletion(self) -> Key | None:
         state = self._observer.state
@@ -493,19 +461,20 @@ class OperatorRun(ClusterRun[Record]):
             (key for key in remaining if "deletionTimestamp" in state[key]["metadata"]), None
         )
 
-    def _describe_stuck_deletion(self) -> str:
-        if (key := self._stuck_deletion()) is None:
-            return ""
-        finalizers = self._observer.state[key]["metadata"].get("finalizers", [])
-        return f"{key} does not go: its finalizers are {finalizers}"
+    def _wait_of(self, kind: IncidentType) -> Incident:
+        """Return the incident of a wait that ends now, with the user's unfinished deletion."""
+        stuck = self._stuck_deletion()
+        finalizers = self._observer.state[stuck]["metadata"].get("finalizers", ()) if stuck else ()
+        return Incident(kind, stuck=stuck, names=tuple(finalizers))
 
-    async def _await_invariants(self, **invariants: Callable[[], str]) -> None:
-        if violation := await self._waiter.until(**invariants):
-            invariant, text = violation
-            facts = NO_FACTS
-            if invariant == "finalizers":
-                facts = Facts(stuck=self._stuck_deletion())
-            elif invariant == "expect":
-                facts = Facts(check=first_failing(self._test.expect, self._observer.objects))
-            self._observer.violate(invariant, text, facts)
-            await anyio.lowlevel.checkpoint()
+    async def _await(self, wait: Callable[[], Incident]) -> Incident:
+        """Wait until the judge is satisfied or the time is up, and record how the wait ended."""
+
+        @lru_cache(1)
+        def may_stop(incident: Incident, changes: int) -> bool:
+            return self._judge.may_stop_waiting(self.record, incident)
+
+        await self._waiter.until(lambda: may_stop(wait(), self._observer.changes))
+        self._observer.observe(incident := wait())
+        await anyio.lowlevel.checkpoint_if_cancelled()
+        return incident

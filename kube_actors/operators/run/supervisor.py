@@ -4,13 +4,11 @@ import anyio
 
 from kube_actors.faults import Traced
 from kube_actors.operators.deployment import Pod
-from kube_actors.operators.record import Exited, Facts, Killed, Started
+from kube_actors.operators.record import Exited, Incident, IncidentType, Killed, Started
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.runners import OperatorInstance
 
 _RESTART_S = 0.2
-_EXITS_MAX = 3
-"""Not counting those that faults excuse: to exit and restart is a valid way to survive a fault."""
 
 
 class Supervisor:
@@ -18,7 +16,6 @@ class Supervisor:
 
     Attributes:
         downtime_faults: The number of active faults that keep the operator down.
-        tolerated_exits: The number of exits that the injected faults account for.
         has_reached_api: Whether the running instance has had a response from the API.
     """
 
@@ -26,7 +23,7 @@ class Supervisor:
         self._pod = pod
         self._observer = observer
         self._instance: OperatorInstance | None = None
-        self.downtime_faults = self.tolerated_exits = 0
+        self.downtime_faults = 0
         self.has_reached_api = False
 
     @property
@@ -51,8 +48,7 @@ class Supervisor:
             self._observer.remark(Killed())
 
     async def run(self) -> None:
-        """Start and restart the operator until cancelled; a crash loop violates ``alive``."""
-        exits = 0
+        """Start and restart the operator until cancelled."""
         while True:
             if not self.downtime_faults:
                 self._instance = self._pod.life()
@@ -61,10 +57,6 @@ class Supervisor:
                 reason = await self._instance.run()
                 if self._instance:
                     self._instance = None
-                    exits = exits + 1
                     self._observer.remark(Exited(reason))
-                if exits >= _EXITS_MAX + self.tolerated_exits:
-                    self._observer.violate(
-                        "alive", f"it has ended {exits} times", Facts(f", at last: {reason}")
-                    )
+                    self._observer.observe(Incident(IncidentType.EXIT, reason))
             await anyio.sleep(_RESTART_S)

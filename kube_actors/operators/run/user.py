@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable, Sized
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import TypeVar
@@ -13,7 +13,7 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.client import ApiRequest, Client, apply_all, parse_condition, split_target
-from kube_actors.host import real_time_only
+from kube_actors.host import coarse_jumps, real_time_only
 from kube_actors.operators.plan import (
     InvalidTest,
     OperatorTest,
@@ -21,7 +21,7 @@ from kube_actors.operators.plan import (
     StepRejected,
     has_custom_group,
 )
-from kube_actors.operators.record import Key
+from kube_actors.operators.record import Incident, IncidentType, Key
 from kube_actors.operators.run.observer import Observer
 
 _CLUSTER_ADMIN_ACCOUNT = """
@@ -96,7 +96,8 @@ class User:
                     key = _key(kind, name, namespace or self._test.namespace)
                     await self._delete(kind, next(iter(self._matching(key)), key))
             if step.wait_s:
-                await anyio.sleep(step.wait_s * self._test.operator.pace)
+                with coarse_jumps(step.stride_s) if step.stride_s else nullcontext():
+                    await anyio.sleep(step.wait_s * self._test.operator.pace)
             if step.awaited:
                 await self._wait_for(step.text, *step.awaited)
             if step.done:
@@ -115,7 +116,7 @@ class User:
     async def _wait_for(
         self, text: str, target: str, condition: str, namespace: str | None
     ) -> None:
-        """Perform the step ``text``, which awaits a condition; a timeout violates ``expect``."""
+        """Perform the step ``text``, which awaits a condition, and record a timeout."""
         # A fault that lasts until the next step would keep the condition from coming true.
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
@@ -136,7 +137,7 @@ class User:
             if self._observer.pulled_s > pulled_s:
                 await self._wait_for(text, target, condition, namespace)
                 return
-            self._observer.violate("expect", f"the step `{text}` timed out")
+            self._observer.observe(Incident(IncidentType.STEP_TIMEOUT, text))
             await anyio.lowlevel.checkpoint()
         except ValueError as error:
             raise StepRejected(f"{text}: {error}") from None
@@ -201,7 +202,7 @@ class User:
         while group_kind not in self._defined and not is_installed():
             if anyio.current_time() > deadline_s:
                 if self._faults:
-                    observer.violate("alive", f"it never installs the CRD of {obj['kind']}")
+                    observer.observe(Incident(IncidentType.CRD_ABSENT, obj["kind"]))
                 return  # The API's error names the kind.
             observer.heal_faults()
             await anyio.sleep(pace)
@@ -240,7 +241,7 @@ class User:
                 if self._observer.step < 0 or not _WEBHOOK_DOWN.search(error.message):
                     raise
                 if anyio.current_time() > deadline_s:
-                    self._observer.violate("alive", f"its webhook does not answer: {error.message}")
+                    self._observer.observe(Incident(IncidentType.WEBHOOK_DOWN, error.message))
                     await anyio.lowlevel.checkpoint()
                     raise
             self._observer.heal_faults()

@@ -1,4 +1,4 @@
-"""Waiting, during a run, until the operator is quiescent or its invariants hold."""
+"""Waiting, during a run, until the operator is quiescent or the judge is satisfied."""
 
 from collections.abc import Callable, Collection
 
@@ -9,6 +9,8 @@ from kube_actors.host import coarse_jumps
 from kube_actors.operators.plan import READS, OperatorTest
 from kube_actors.operators.record import (
     Change,
+    Incident,
+    IncidentType,
     Key,
     Moment,
     Record,
@@ -192,12 +194,10 @@ class Waiter:
         if seconds > 0:
             await anyio.sleep(seconds * self._pace)
 
-    async def until(self, **invariants: Callable[[], str]) -> tuple[str, str] | None:
-        """Wait for a quiescent state in which all ``invariants`` hold.
+    async def until(self, may_stop: Callable[[], bool]) -> None:
+        """Wait for a quiescent state in which the run ``may_stop`` waiting.
 
-        Each is a function that describes a violation or returns "". An operator that backs off is
-        quiet too, so they are rechecked for up to ``settle_s``. Returns the name and description of
-        an invariant that is still violated then, or None.
+        An operator that backs off is quiet too, so the question is repeated for up to ``settle_s``.
         """
         own_deadline_s = anyio.current_time() + self._timing.settle_s * self._pace
         began_waited_s, began_pulled_s = self._pods_waited_s, self._observer.pulled_s
@@ -206,11 +206,8 @@ class Waiter:
             pulled_s = self._observer.pulled_s - began_pulled_s
             waited_s = min(self._pods_waited_s - began_waited_s, _PODS_MAX_S + pulled_s)
             deadline_s = own_deadline_s + waited_s
-            checks = ((name.replace("_", "-"), check) for name, check in invariants.items())
-            results = ((name, check()) for name, check in checks if name not in self._test.without)
-            violation = next(((name, text) for name, text in results if text), None)
-            if violation is None or anyio.current_time() >= deadline_s:
-                return violation
+            if anyio.current_time() >= deadline_s or may_stop():
+                return
             if self._skips_idle:
                 changes = self._observer.changes
                 recheck_s = min(anyio.current_time() + _RECHECK_S, deadline_s)
@@ -268,13 +265,13 @@ class Waiter:
                 observer.last_activity_s = anyio.current_time()
                 settle_deadline_s += slept_s
             if now_s > final_deadline_s and not supervisor.has_reached_api:
-                observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
+                observer.observe(Incident(IncidentType.API_UNUSED))
                 break
             if now_s > min(settle_deadline_s, final_deadline_s):
                 last_write = [line.about for line in self._record.lines if is_write(line)][-1:]
                 if not self._may_keep_retrying():
                     observer.on_not_quiescent(
-                        "there is no end of changes", f"; its last write: {last_write}"
+                        Incident(IncidentType.NO_QUIESCENCE, "".join(last_write))
                     )
                 break
 

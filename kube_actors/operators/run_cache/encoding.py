@@ -6,15 +6,13 @@ from typing import Any
 import attrs
 
 from kube_actors.faults import Traced
-from kube_actors.invariants import Violation
 from kube_actors.operators.record import (
     REMARKS,
     Change,
-    Facts,
+    Incident,
     Key,
     LogLine,
     Moment,
-    OperatorViolation,
     Record,
     Remark,
     SecretValue,
@@ -22,8 +20,8 @@ from kube_actors.operators.record import (
 )
 
 _TAG = "\0type"
-_TUPLES = (Facts, Key, LogLine, Moment, SecretValue)
-_CLASSES = (Change, OperatorViolation, Record, Remark, *REMARKS, Timing, Traced, Violation)
+_TUPLES = (Key, LogLine, Moment, SecretValue)
+_CLASSES = (Change, Incident, Record, Remark, *REMARKS, Timing, Traced)
 _TYPES: Mapping[str, Callable[..., Any]] = {
     cls.__name__: cls for cls in (*_TUPLES, *_CLASSES, dict, frozenset, set, tuple)
 }
@@ -32,6 +30,8 @@ _TYPES: Mapping[str, Callable[..., Any]] = {
 def encode(value: Any) -> Any:
     """Return JSON data in which every value that JSON lacks is tagged with its type."""
     content: Any
+    if isinstance(value, Record):  # A record that is read is judged anew.
+        value = attrs.evolve(value, violations={}, leaks=frozenset(), hot_loop=False)
     if isinstance(value, list):
         return list(map(encode, value))
     if isinstance(value, dict):

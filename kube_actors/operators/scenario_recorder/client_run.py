@@ -22,13 +22,14 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.cluster.kind_replacement import temporary_kubeconfig
 from kube_actors.faults import EVENTS, Traced
 from kube_actors.host import exit_code, init_command
+from kube_actors.operators.judge import Expectations
 from kube_actors.operators.plan import OperatorTest
-from kube_actors.operators.record import INVARIANTS, NOISE, Key, Timing
+from kube_actors.operators.record import INVARIANTS, NOISE, Key, Record, Timing
+from kube_actors.operators.report import judged
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.scenario_recorder.adoption import Adoption
 from kube_actors.operators.scenario_recorder.credentials import confine_to
 from kube_actors.operators.scenario_recorder.transcript import Call, Transcript
-from kube_actors.operators.search import Expectations
 from kube_actors.serialization import ANY_FILE, write_output
 from kube_actors.store.messages import Watch
 
@@ -63,12 +64,17 @@ class ClientRun(OperatorRun):
         self.transcript = Transcript()
         self.exit_code: int | None = None
 
+    def execute(self) -> Record:
+        """Make the run, and return its judged record."""
+        return judged(super().execute(), Expectations.of(self._test))
+
     async def disturb(self) -> None:
         """Run the command once the operator is ready for it."""
         self.tasks.start_soon(self._follow_store)
         await super().disturb()
         # A crash loop must not end a person's shell. The search will report it.
         self._test.without = frozenset(INVARIANTS)
+        self._judge = Expectations.of(self._test)
         self.transcript.began = self._observer.revision
         self.transcript.date_s = self.cluster.system.clock.now() // 1
         faults = self.cluster.app.faults

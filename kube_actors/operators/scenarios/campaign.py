@@ -2,7 +2,7 @@
 
 import re
 import time
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
 from pathlib import Path
@@ -10,7 +10,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
-from kube_actors.operators.judge import Gap, Mask, index_of_cause
+from kube_actors.operators.judge import DRIFT, ORACLE, Gap, Mask, index_of_cause, updates
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -20,7 +20,7 @@ from kube_actors.operators.plan import (
     variant,
 )
 from kube_actors.operators.record import Record
-from kube_actors.operators.report import Verdict, abbreviate
+from kube_actors.operators.report import Verdict, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.scenarios.drift import drift_scenarios
 from kube_actors.operators.scenarios.generation import (
@@ -32,7 +32,7 @@ from kube_actors.operators.scenarios.generation import (
 )
 from kube_actors.operators.scenarios.judge import Judge
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
-from kube_actors.operators.scenarios.probe import Probe, Prober, failures
+from kube_actors.operators.scenarios.probe import Probe, Prober
 from kube_actors.operators.search import (
     SEED,
     Attempt,
@@ -138,6 +138,7 @@ def search_scenarios(
         )
         campaign = _Campaign(baseline, selected, with_faults, limits, clock, deadline_s, progress)
         campaign.start(points)
+        verdict.is_exhaustive &= not patterns
     verdict.notes += run_cache.notes
     conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
@@ -192,7 +193,8 @@ class _Campaign:
         self._queue = ScenarioQueue(scenarios, self._cache.turn)
         self._injections = InjectionQueue(self._cache.turn)
         self._passed: Counter[str] = Counter()
-        self._skipped: dict[str, list[str]] = defaultdict(list)
+        self._rejected: list[str] = []
+        self._probed = 0
         self._notes = list(self._verdict.notes)
 
     def start(self, points: Sequence[str | InjectionPoint]) -> None:
@@ -234,16 +236,23 @@ class _Campaign:
 
     def run(self) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
+        verdict = self._verdict
+        planned = {
+            ORACLE: any(each.direct and each.direct != each.steps for each in self._scenarios),
+            DRIFT: any(each.drift for each in self._scenarios),
+        }
+        checked = (name for name in planned if planned[name] and name not in self._test.without)
+        verdict.comparisons = dict.fromkeys(checked, 0)
         if not self._baseline.is_finished:
             self._start_early()
         with closing(self._results(iter(self._next_batch, []))) as results:
             for task, result in results:
                 self._add(task, result)
         self._update_coverage()
-        done = self._passed.total() + sum(map(len, self._skipped.values()))
-        remaining = len(self._scenarios) - done
-        if self._limits.reached and (remaining or self._verdict.runs < self._injections.total):
-            self._verdict.notes.append(f"stopped early, by {self._limits.reached.value}")
+        is_partial = self._probed < len(self._scenarios) or verdict.runs < self._injections.total
+        verdict.is_exhaustive = self._with_faults and not is_partial
+        if self._limits.reached and is_partial:
+            verdict.notes.append(notes.stopped_early(self._limits.reached))
 
     def _start_early(self) -> None:
         """Try the likeliest points of the user's scenario, and only then finish its baseline.
@@ -310,7 +319,7 @@ class _Campaign:
         """
         queue = self._queue
         batch: list[Scenario | Injection] = []
-        if queue and not self._passed and not self._skipped:
+        if queue and not self._probed:
             # The user's scenario has run already, and its points can fill the next batch.
             first = queue.pop()
             batch.append(first)
@@ -353,14 +362,13 @@ class _Campaign:
         """
         scenario = probe.scenario
         record = probe.record
-        self._verdict.exempted.update(probe.exempted)
-        self._verdict.matched_patterns |= probe.matched_patterns
-        if probe.skipped:
-            self._skipped[probe.skipped].append(scenario.name)
-            return
-        self._passed[re.split("[:#]", scenario.name)[0]] += 1
+        self._probed += 1
         self._judge.add_probe(probe)
-        if self._with_faults and record and not failures(record):
+        if probe.is_rejected:
+            self._rejected.append(scenario.name)
+        elif record or not probe.obstacle:
+            self._passed[re.split("[:#]", scenario.name)[0]] += 1
+        if self._with_faults and record and not updates.scenario_failures(record):
             self._add_reference(scenario, record, probe.mask or self._verdict.mask)
 
     def _add_reference(self, scenario: Scenario, record: Record, mask: Mask) -> None:
@@ -383,21 +391,11 @@ class _Campaign:
         total = len(self._scenarios)
         limits = self._limits
         injections = self._injections
-        kinds = ", ".join(f"{kind} {count}" for kind, count in self._passed.items())
-        faults = Counter(point.fault for result in verdict.results for point in result.faults)
-        tried = ", ".join(f"{name} {count}" for name, count in faults.items())
-        verdict.notes = [
-            *self._notes,
-            f"scenarios: {self._passed.total()} of {total} ({kinds or 'none'})",
-            *(
-                f"skipped, as {reason} them: {abbreviate(names, ', ')}"
-                for reason, names in self._skipped.items()
-            ),
-        ]
+        verdict.notes = [*self._notes, *notes.scenarios(total, self._passed, self._rejected)]
         if injections.total:
+            faults = (point.fault for result in verdict.results for point in result.faults)
             verdict.notes.append(
-                f"their injection points: {verdict.runs} of {injections.total} ({tried or 'none'})"
-                f"; {injections.new} of the rest are unlike any that was tried"
+                notes.scenario_points(verdict.runs, injections.total, faults, injections.new)
             )
         elapsed_s = max(self._clock() - self._began_s, 1e-3)
         runs_by_deadline = max(verdict.runs, 1) * self._allowed_s / elapsed_s

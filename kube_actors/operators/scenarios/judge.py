@@ -2,13 +2,13 @@
 
 from attrs import evolve
 
-from kube_actors.operators.judge import ORACLE, add_finding, index_of_cause
+from kube_actors.operators.judge import ORACLE, add_finding, index_of_cause, updates
 from kube_actors.operators.plan import OperatorTest, Plan
 from kube_actors.operators.record import Record
 from kube_actors.operators.report import Diagnosis, RunResult
 from kube_actors.operators.scenarios.generation import OWN
 from kube_actors.operators.scenarios.novelty import Injection
-from kube_actors.operators.scenarios.probe import Probe, failures
+from kube_actors.operators.scenarios.probe import Probe
 from kube_actors.operators.search import SEED, Attempt, Baseline, confirm
 
 
@@ -25,8 +25,15 @@ class Judge:
         self.references: dict[str, Attempt] = {}
 
     def add_probe(self, probe: Probe) -> None:
-        """Add the finding and the warning of a scenario's fault-free runs."""
+        """Add what a scenario's fault-free runs have shown, and what they could not compare."""
         verdict, name = self._verdict, probe.scenario.name
+        verdict.exempted.update(probe.exempted)
+        verdict.matched_patterns |= probe.matched_patterns
+        if probe.measured:
+            verdict.comparisons[probe.measured] = verdict.comparisons.get(probe.measured, 0) + 1
+        if probe.obstacle:
+            verdict.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
+            verdict.exempted.update(verdict.unmeasured[-1].exempted)
         if probe.record:
             verdict.doubt_images(probe.record)
         if probe.finding:
@@ -84,7 +91,7 @@ class Judge:
         if baseline.usable:
             self._baselines[name] = baseline
         result = confirm(baseline, plan.faults[0])
-        if not failures(result.fault_free):
+        if not updates.scenario_failures(result.fault_free):
             self.references[name] = Attempt(baseline.test, result.fault_free, result.mask)
         findings = [finding for finding in result.findings if not self._is_warned_of(finding, name)]
         self._verdict.slow += result.slow

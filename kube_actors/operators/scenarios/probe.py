@@ -4,52 +4,32 @@ from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import accumulate, chain
+from itertools import chain
 
 from attrs import evolve, frozen
 
-from kube_actors.api import Object
-from kube_actors.campaign import Exempted, Exemption
+from kube_actors.campaign import Exempted
 from kube_actors.operators.judge import (
-    BOOKKEEPING,
-    BY_DESIGN,
     DRIFT,
-    NEEDS_SERVER,
-    NEVER_REPAIRED,
-    NOT_REPEATED,
     ORACLE,
-    OTHER_INPUT,
-    SLOW,
+    Doubt,
     Drift,
     Mask,
-    Sign,
-    Unmet,
+    Ruling,
     cannot_satisfy,
-    compare_paths,
     dependent_fields,
-    exempted_by_rerun,
-    exempted_in,
-    exempted_paths,
-    has_consumed,
     index_of_cause,
     is_repaired,
+    judge_repair,
     matched_patterns,
-    obstacles,
-    outside_calls,
+    reruns,
+    review,
     unmet_goals,
-    wrote_recently,
+    updates,
 )
 from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
-from kube_actors.operators.record import (
-    WARNINGS,
-    Change,
-    Difference,
-    Facts,
-    Record,
-    is_custom,
-    reactions,
-)
-from kube_actors.operators.report import Diagnosis, describe_unmet
+from kube_actors.operators.record import Record
+from kube_actors.operators.report import Diagnosis, diagnose
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.search import Checkpoints, run_once
 
@@ -57,6 +37,8 @@ _RECENT_MAX = 16
 """The number of runs that are kept, as several scenarios may need the same."""
 _CONTROLS_MAX = 6
 """The number of other fields that are updated to see whether an operator reacts to any."""
+_RESYNC_S, _STRIDE_S = 3900.0, 2.5
+"""The wait for a periodic repair, which may come hourly, and the jumps of skipped time in it."""
 
 
 @frozen
@@ -65,31 +47,27 @@ class Probe:
 
     Attributes:
         scenario: The scenario that was run, which may be the fallback of the one that was asked.
-        record: Its run; None if it was skipped.
-        skipped: The reason for that.
+        record: Its run; None if the scenario is to get no faults.
+        is_rejected: Whether the API rejects the scenario.
         finding: A confirmed violation.
         warning: A difference from direct creation that may be intended.
         mask: The mask with what this scenario has taught.
         exempted: What its runs showed, and why that is no finding.
         matched_patterns: The patterns of ``ignore`` that matched something in the runs so far.
+        measured: The invariant for which a comparison was made.
+        obstacle: Why the comparison with direct creation could not be made.
     """
 
     scenario: Scenario
     record: Record | None = None
-    skipped: str = ""
+    is_rejected: bool = False
     finding: Diagnosis | None = None
     warning: Diagnosis | None = None
     mask: Mask | None = None
     exempted: frozenset[Exempted] = frozenset()
     matched_patterns: frozenset[str] = frozenset()
-
-
-def failures(record: Record) -> list[str]:
-    """Return the violated invariants that are more than warnings."""
-    # A spec may well give the operator nothing to do.
-    idle = "progress" in record.violations and all(line.code != 403 for line in record.lines)
-    harmless = (*WARNINGS, "progress") if idle else WARNINGS
-    return [name for name in record.violations if name not in harmless]
+    measured: str = ""
+    obstacle: updates.Obstacle | None = None
 
 
 class Prober:
@@ -105,7 +83,7 @@ class Prober:
         self._user_run = own
         self.mask = mask
         self._checkpoints = checkpoints
-        self._unmet_goal_count = len(obstacles(own, len(test.steps)))
+        self._is_offline = updates.is_offline(own, len(test.steps))
         self._known: Sequence[Diagnosis] = ()
         self._exempted: set[Exempted] = set()
         self._matched: frozenset[str] = frozenset()
@@ -122,146 +100,169 @@ class Prober:
         except StepRejected:
             if scenario.name == OWN:
                 raise
-            return Probe(scenario, skipped="the API rejects")
+            return Probe(scenario, is_rejected=True)
 
     def _probe(self, scenario: Scenario) -> Probe:
         """Run a scenario, and compare it with creating its final objects directly.
 
         If the operator cannot satisfy those objects even then, the scenario's fallback runs
-        instead, and a mutation without one is skipped.
+        instead. Without a fallback, direct creation gets more time.
         """
         direct = self._run(scenario.direct) if scenario.direct else None
+        obstacle = None
         if direct and self._is_unsatisfiable(direct, scenario.direct):
             if scenario.fallback:
                 return self._probe(scenario.fallback)
-            self._exempted.add(Exempted(OTHER_INPUT, scenario.name))
-            if scenario.mutation:
-                return Probe(scenario, skipped="the operator cannot satisfy")
-            direct = None
-        record = self._run(scenario.steps)
-        if failures(record):
-            hurried, record = record, self._run(scenario.steps, longer=True)
-            self._exempted.update(exempted_by_rerun(hurried, record))
-        self._exempted.update(exempted_in(record, self.mask))
-        if failures(record):
-            diagnosis = Diagnosis(failures(record)[0], (), record)
-            # Without its server it cannot finish even the example, so a deletion may wait too.
-            lacks_server = self._unmet_goal_count or self._user_run.refusals
-            if diagnosis.invariant == "finalizers" and lacks_server and outside_calls(record):
-                self._exempted.add(Exempted(NEEDS_SERVER, diagnosis.text))
-                return Probe(scenario, record, warning=diagnosis)
-            return Probe(scenario, record, finding=diagnosis)
+            direct = self._run(scenario.direct, longer=True)
+            if self._is_unsatisfiable(direct, scenario.direct):
+                direct, obstacle = None, updates.Obstacle.UNSATISFIABLE
+        if obstacle and scenario.mutation:
+            return Probe(scenario, obstacle=obstacle)
+        record = self._with_more_time(self._run(scenario.steps), scenario.steps)
+        if updates.scenario_failures(record):
+            return self._failed(Probe(scenario, record), record)
         if scenario.drift:
             return self._check_repair(scenario, scenario.drift, record)
-        if direct is record:
-            return Probe(scenario, record, mask=self._mask_for(scenario, record))
-        if direct is None or failures(direct) or ORACLE in self._test.without:
-            return Probe(scenario, record)
-        return self._confirm(scenario, record, direct)
+        if direct and scenario.direct == scenario.steps:
+            return Probe(scenario, record, mask=self._learn(direct, scenario.direct))
+        if direct is None or ORACLE in self._test.without:
+            return Probe(scenario, record, obstacle=obstacle)
+        if updates.scenario_failures(direct := self._with_more_time(direct, scenario.direct)):
+            return self._failed(Probe(scenario, record), direct)
+        ways = updates.TwoWays(record, scenario.steps, direct, scenario.direct)
+        return self._compare(scenario, self._without_obstacle(ways))
+
+    def _with_more_time(self, record: Record, steps: Sequence[Step]) -> Record:
+        """Return the run if it passed, and else its repetition with a longer wait."""
+        if updates.scenario_failures(record):
+            hurried, record = record, self._run(steps, longer=True)
+            self._exempted.update(reruns.exempted_by_rerun(hurried, record))
+        self._exempted.update(review.exempted_in(record, self.mask))
+        return record
+
+    def _failed(self, probe: Probe, record: Record) -> Probe:
+        ruling = updates.judge_failure(record, self._user_run, len(self._test.steps))
+        return self._ruled(probe, ruling, record)
+
+    def _ruled(
+        self, probe: Probe, ruling: Ruling, record: Record, reference: Record | None = None
+    ) -> Probe:
+        """Return a probe with the finding or the warning of the judge's ruling on ``record``."""
+        self._exempted.update(ruling.exempted)
+        found = diagnose(ruling.symptom, record, reference=reference) if ruling.symptom else None
+        return evolve(probe, warning=found) if ruling.is_warning else evolve(probe, finding=found)
 
     def _check_repair(self, scenario: Scenario, drift: Drift, record: Record) -> Probe:
         """If an object stays wrong, repeat the run with a long wait, and then a restart.
 
         The probe has no record, so these scenarios get no faults.
         """
-        step = len(scenario.steps)
+        probe, step = Probe(scenario, measured=DRIFT), len(scenario.steps)
         if is_repaired(record, drift, step, step):
-            return Probe(scenario)
+            return probe
         assert self._user_run.timing is not None
         wait_s = extended(self._test, self._user_run.timing).settle_s
-        wait = Step(f"wait {wait_s:.0f}s", wait_s=wait_s, unsatisfiable=True)
+        record = self._wait_and_restart(scenario, wait_s)
+        if updates.scenario_failures(record):
+            return self._failed(probe, record)
+        ruling = judge_repair(record, drift, step, wait_s)
+        if ruling.symptom and ruling.is_finding and self._is_offline:
+            ruling = updates.doubted(ruling.symptom, Doubt.OFFLINE)
+        elif ruling.is_finding and wait_s < _RESYNC_S and self._can_await_resync:
+            long_run = self._wait_and_restart(scenario, _RESYNC_S, _STRIDE_S)
+            # Coarse jumps can cost the operator its Lease, and its exit would be a restart.
+            if not (long_run.exited or updates.scenario_failures(long_run)):
+                record, ruling = long_run, judge_repair(long_run, drift, step, _RESYNC_S)
+        return self._ruled(probe, ruling, record)
+
+    @property
+    def _can_await_resync(self) -> bool:
+        """True if an hour passes quickly, and no costly run has shown that it changes nothing."""
+        operator = self._test.operator
+        is_known = any(finding.invariant == DRIFT for finding in self._known)
+        return not operator.real_time or (getattr(operator, "skips_idle", False) and not is_known)
+
+    def _wait_and_restart(self, scenario: Scenario, wait_s: float, stride_s: float = 0) -> Record:
+        wait = Step(f"wait {wait_s:.0f}s", wait_s=wait_s, unsatisfiable=True, stride_s=stride_s)
         restart = Step("restart the operator", restarts=True, unsatisfiable=True)
         record = self._run([*scenario.steps, wait, restart], longer=True)
-        self._exempted.update(exempted_in(record, self.mask))
-        if failures(record):
-            return Probe(scenario, finding=Diagnosis(failures(record)[0], (), record))
-        damage = f"{drift.key} stays {'edited' if drift.path else 'deleted'}"
-        if is_repaired(record, drift, step, step + 1):
-            self._exempted.add(Exempted(SLOW, damage))
-            return Probe(scenario)
-        if not is_repaired(record, drift, step, step + 2):
-            self._exempted.add(Exempted(NEVER_REPAIRED, damage))
-            text = "not even a restart repairs its objects, which may be intended"
-            return Probe(scenario, warning=_drift_diagnosis(record, text, damage))
-        text = f"only a restart of the operator repairs its {drift.key.resource}"
-        if self._is_offline:
-            self._exempted.add(Exempted(NEEDS_SERVER, damage))
-            text += ", but it may be waiting for its server"
-            return Probe(scenario, warning=_drift_diagnosis(record, text, damage))
-        return Probe(scenario, finding=_drift_diagnosis(record, text, damage))
+        self._exempted.update(review.exempted_in(record, self.mask))
+        return record
 
-    def _mask_for(self, scenario: Scenario, direct: Record) -> Mask:
+    def _learn(self, direct: Record, steps: Sequence[Step]) -> Mask:
         """Learn from a second run: a new object may have values that differ in every run."""
-        return self.mask.learn(direct, self._run(scenario.direct, seed=1))
+        return self.mask.learn(direct, self._run(steps, seed=1))
 
-    def _confirm(self, scenario: Scenario, record: Record, direct: Record) -> Probe:
+    def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
+        """If the runs cannot be compared, try another way: the same spec, or more time."""
+        if ways.obstacle is updates.Obstacle.OTHER_SPEC:
+            steps = ways.steps_to_same_spec()
+            with suppress(StepRejected):
+                if not updates.scenario_failures(direct := self._run(steps)):
+                    return evolve(ways, direct=direct, direct_steps=steps)
+        elif ways.obstacle:
+            changed = self._run(ways.steps, longer=True)
+            if not evolve(ways, changed=changed).obstacle:
+                return evolve(
+                    ways, changed=changed, direct=self._run(ways.direct_steps, longer=True)
+                )
+        return ways
+
+    def _compare(self, scenario: Scenario, ways: updates.TwoWays) -> Probe:
         """Compare a scenario's run with direct creation, and rule out harmless differences.
 
         The cheapest explanations are tried first: a missing server, volatile fields, then slowness.
         """
-        mask = self.mask
-        finding, warning = self._compare(scenario, record, direct, mask)
-        if finding and self._waits_for_server(scenario, record):
-            warning = self._with_doubt(finding, NEEDS_SERVER, "it may be waiting for its server")
-            finding = None
-        located = evolve(finding, scenario=scenario.name) if finding and self._known else None
-        is_new = not located or index_of_cause(self._known, located) is None
-        if finding and is_new:
-            mask = self._mask_for(scenario, direct)
-            finding, warning = self._compare(scenario, record, direct, mask)
-        if finding and is_new:
-            first = finding
-            # A handler that is still failing may have asked for a long delay before its retry.
-            failing = bool(unmet_goals(record, len(scenario.steps)))
-            long_run = self._run(scenario.steps, longer=True, longest=failing)
-            if self._compare(scenario, long_run, direct, mask)[0]:
-                direct = self._run(scenario.direct, longer=True)
-            finding, warning = self._compare(scenario, long_run, direct, mask)
-            if not finding:
-                self._exempted.add(Exempted(SLOW, first.text))
-                if failed := failures(long_run):  # Only this run has shown it.
-                    warning = Diagnosis(failed[0], (), long_run)
-                    self._exempted.add(Exempted(NOT_REPEATED, warning.text))
-                # Runs with faults could not be compared with one that ended too early.
-                return Probe(scenario, warning=warning)
-        if finding and (doubt := self._doubt(scenario, finding, direct)):
-            warning = self._with_doubt(finding, *doubt)
-            finding = None
+        mask, record = self.mask, ways.changed
+        ruling = self._judge(ways, mask)
+        if ruling.symptom and ruling.is_finding and self._waits_for_server(scenario, record):
+            ruling = updates.doubted(ruling.symptom, Doubt.OFFLINE)
+        is_new = ruling.is_finding and not self._is_known(scenario, ruling, ways)
+        if is_new:
+            mask = self._learn(ways.direct, ways.direct_steps)
+            ruling = self._judge(ways, mask)
+        if is_new and ruling.is_finding and (first := ruling.symptom):
+            ways = self._with_long_wait(ways, mask)
+            ruling = self._judge(ways, mask)
+            if not ruling.is_finding:
+                if ways.obstacle:
+                    return Probe(scenario, obstacle=ways.obstacle)
+                # Runs with faults could not be compared with a run that ended too early.
+                late = updates.judge_long_run(first, ways.changed)
+                probe = self._ruled(Probe(scenario, measured=ORACLE), late, ways.changed)
+                if probe.warning:
+                    return probe
+                return self._ruled(probe, ruling, ways.changed, ways.direct)
+        if not (symptom := ruling.symptom):
+            measured = "" if ways.obstacle else ORACLE
+            return Probe(scenario, record, mask=mask, measured=measured, obstacle=ways.obstacle)
+        if ruling.is_finding and (doubt := ways.doubt(symptom)):
+            ruling = doubt
+        elif ruling.is_finding and self._ignores_updates(scenario, ways.changed):
+            ruling = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
         # A fault that hides a step from the operator is not to blame for these differences.
-        if reported := finding or warning:
-            mask = mask.hide(dependent_fields(reported.differences, reported.record, direct, mask))
-        return Probe(scenario, record, finding=finding, warning=warning, mask=mask)
+        fields = dependent_fields(symptom.differences, ways.changed, ways.direct, mask)
+        probe = Probe(scenario, record, mask=mask.with_reported(fields), measured=ORACLE)
+        return self._ruled(probe, ruling, ways.changed, ways.direct)
 
-    def _doubt(
-        self, scenario: Scenario, finding: Diagnosis, direct: Record
-    ) -> tuple[Exemption, str] | None:
-        """Say why a confirmed difference from direct creation may be no bug."""
-        if calls := outside_calls(finding.record) - outside_calls(direct):
-            text = f"the update may need a real server: {', '.join(sorted(calls))}"
-            offer = "" if self._test.runtime else " (--runtime oci runs the pods' images)"
-            return NEEDS_SERVER, text + offer
-        stuck = None if finding.differences else _stuck(scenario, finding.record, direct)
-        is_handler = stuck is not None and stuck.sign is Sign.FAILING_HANDLER
-        if is_handler and not wrote_recently(finding.record, len(scenario.steps)):
-            return (
-                BOOKKEEPING,
-                "it is not retried, so this may be only kopf's record of an undone change",
-            )
-        if not self._is_offline and self._ignores_updates(scenario, finding.record):
-            return BY_DESIGN, "it ignores most updates, which may be intended"
-        return None
+    def _judge(self, ways: updates.TwoWays, mask: Mask) -> Ruling:
+        ruling = ways.judge(mask)
+        self._exempted.update(ruling.exempted)
+        return ruling
 
-    def _with_doubt(self, finding: Diagnosis, exemption: Exemption, doubt: str) -> Diagnosis:
-        """Turn a finding into a warning."""
-        self._exempted.add(Exempted(exemption, finding.text))
-        record = evolve(finding.record, violations={})
-        record.violate(ORACLE, f"{finding.text}; {doubt}")
-        return evolve(finding, record=record)
+    def _is_known(self, scenario: Scenario, ruling: Ruling, ways: updates.TwoWays) -> bool:
+        finding = self._ruled(Probe(scenario), ruling, ways.changed, ways.direct).finding
+        located = finding and evolve(finding, scenario=scenario.name)
+        return located is not None and index_of_cause(self._known, located) is not None
 
-    @cached_property
-    def _is_offline(self) -> bool:
-        """True if the operator cannot finish even the example, for lack of a server."""
-        return bool(self._unmet_goal_count and outside_calls(self._user_run))
+    def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
+        """Repeat the run with updates, and if the difference stays, direct creation too."""
+        # A handler that is still failing may have asked for a long delay before its retry.
+        failing = bool(unmet_goals(ways.changed, len(ways.steps)))
+        ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
+        if not self._judge(ways, mask).is_finding:
+            return ways
+        return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
     def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
         """Check whether an offline operator reacts neither to an update nor to its reverse."""
@@ -274,17 +275,13 @@ class Prober:
         return True
 
     def _ignores_updates(self, scenario: Scenario, record: Record) -> bool:
-        """Check whether the operator reacts to updates of at most one field, out of several.
-
-        It then only creates, or waits for another signal, such as a new value of a label.
-        """
-        if not scenario.mutation:
+        """Update further fields, until the judge can tell whether the operator reacts to any."""
+        if self._is_offline or not scenario.mutation:
             return False
         others = [field for field in self._steps_by_field if field != scenario.mutation.field]
         others = others[:_CONTROLS_MAX]
-        needed = min(2, (1 + len(others)) / 2)
         reacted = chain([self._reacted(record, scenario.steps)], map(self._reacts_to, others))
-        return not any(count >= needed for count in accumulate(reacted))
+        return updates.ignores_updates(reacted, 1 + len(others))
 
     @cached_property
     def _steps_by_field(self) -> dict[str, Sequence[Step]]:
@@ -304,14 +301,8 @@ class Prober:
         return self._reactions[field]
 
     def _reacted(self, record: Record, steps: Sequence[Step]) -> bool:
-        """Check whether the operator changed anything but the user's objects after the creation."""
-        user_objects = _specs(record, [obj for step in steps for obj in step.applied])
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
-        moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
-        changes = (moment.what for moment in reactions(moments, self.mask.matters))
-        return any(
-            isinstance(change, Change) and change.key not in user_objects for change in changes
-        )
+        return updates.has_reacted(record, steps, creation_step, self.mask)
 
     def _run(
         self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
@@ -343,55 +334,6 @@ class Prober:
         return record
 
     def _is_unsatisfiable(self, record: Record, steps: Sequence[Step]) -> bool:
-        if record is self._user_run or set(failures(record)) - {"quiescence"}:
+        if record is self._user_run or set(updates.scenario_failures(record)) - {"quiescence"}:
             return False
         return cannot_satisfy(record, len(steps), self._user_run, len(self._test.steps))
-
-    def _compare(
-        self, scenario: Scenario, changed: Record, direct: Record, mask: Mask
-    ) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Return the finding and the warning, if any."""
-        applied = [obj for step in scenario.direct for obj in step.applied]
-        if _specs(changed, applied) != _specs(direct, applied):
-            # A webhook or the operator has filled in fields, which then stayed.
-            self._exempted.add(Exempted(OTHER_INPUT, scenario.name))
-            return None, None
-        self._exempted.update(exempted_paths(changed, direct, mask))
-        errors, doubtful = compare_paths(changed, direct, mask)
-        stuck = _stuck(scenario, changed, direct)
-
-        def finding(differences: Sequence[Difference], text: str = "") -> Diagnosis:
-            record = evolve(changed, violations={})
-            record.violate(ORACLE, text or f"{differences[0]} as after direct creation")
-            return Diagnosis(ORACLE, (), record, differences=tuple(differences), reference=direct)
-
-        if errors:
-            return finding([*errors, *doubtful]), None
-        if stuck and not has_consumed(changed, direct):
-            return finding((), f"{describe_unmet(stuck)}, unlike after direct creation"), None
-        return None, finding(doubtful) if doubtful else None
-
-
-def _drift_diagnosis(record: Record, text: str, damage: str) -> Diagnosis:
-    record = evolve(record, violations={})
-    record.violate(DRIFT, text, Facts(f": {damage}"))
-    return Diagnosis(DRIFT, (), record)
-
-
-def _stuck(scenario: Scenario, changed: Record, direct: Record) -> Unmet | None:
-    """Return a goal that the run with updates misses, although direct creation meets all."""
-    also_direct = unmet_goals(direct, len(scenario.direct))
-    if not all(unmet.is_from_log for unmet in also_direct):
-        return None
-    excluded = {Sign.LOGGED_LAST, *(unmet.sign for unmet in also_direct)}
-    goals = unmet_goals(changed, len(scenario.steps))
-    return next((unmet for unmet in goals if unmet.sign not in excluded), None)
-
-
-def _specs(record: Record, applied: Sequence[Object]) -> dict[object, object]:
-    names = {(obj["kind"], (obj.get("metadata") or {}).get("name")) for obj in applied}
-    return {
-        key: obj.get("spec")
-        for key, obj in record.end.items()
-        if is_custom(key) and (obj.get("kind"), key.name) in names
-    }

@@ -22,18 +22,12 @@ from kube_actors.operators.search.exploration import (
     note_gap,
     search,
 )
-from kube_actors.operators.search.single_run import (
-    Expectations,
-    check_start,
-    draft_stand_ins,
-    run_once,
-)
+from kube_actors.operators.search.single_run import check_start, draft_stand_ins, run_once
 
 __all__ = [
     "Attempt",
     "Baseline",
     "Checkpoints",
-    "Expectations",
     "Progress",
     "SEED",
     "add_accepted",

@@ -7,7 +7,7 @@ from pathlib import Path
 from kube_actors.operators.judge import Cause
 from kube_actors.operators.plan import InvalidTest
 from kube_actors.operators.record import INVARIANTS
-from kube_actors.operators.report import Diagnosis, Verdict
+from kube_actors.operators.report import Diagnosis, Verdict, notes
 from kube_actors.serialization import (
     ANY_FILE,
     InputError,
@@ -103,7 +103,7 @@ def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, search
     if not accepted:
         return
     if not searched:
-        verdict.notes.append("no finding is accepted while one prevents the search")
+        verdict.notes.append(notes.NOTHING_ACCEPTED)
         return
     findings = verdict.findings
     unaccepted = [
@@ -122,11 +122,11 @@ def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, search
     failed = (run.finding for run in verdict.results if run.finding is not None)
     verdict.broken = sum(bool(verdict.findings[index].faults) for index in failed)
     verdict.notes += [
-        f"finding {number} is accepted but for a new symptom, {cause.id}: {cause.symptom}"
+        notes.new_symptom(number, cause)
         for number, finding in enumerate(verdict.findings, 1)
         if finding.id in accepted
         for cause in _new_causes(finding, accepted)
     ]
     seen = {identifier for finding in findings + verdict.warnings for identifier in finding.ids}
     if unseen := accepted - seen:
-        verdict.notes.append(f"accepted, but not seen in these runs: {', '.join(sorted(unseen))}")
+        verdict.notes.append(notes.unseen(unseen))

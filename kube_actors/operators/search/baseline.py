@@ -7,30 +7,26 @@ race, which is reported and then masked too, so that no fault is blamed for it.
 """
 
 import re
-from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from copy import copy
-from functools import cached_property, partial
+from functools import cached_property
 from math import inf
 
 from attrs import evolve
 
-from kube_actors.campaign import Exempted, Round, run_rounds
+from kube_actors.campaign import Round, repeat, run_rounds
 from kube_actors.operators.judge import (
     ORACLE,
-    VARIES,
+    Expectations,
     Mask,
+    Symptom,
     add_finding,
-    agreed_fields,
-    compare_paths,
-    exempted_by_rerun,
-    exempted_in,
-    exempted_paths,
-    is_bookkeeping,
+    judge_path_dependence,
     optional_failures,
-    real_work,
-    unfinished_work,
+    reruns,
+    review,
+    schedules,
 )
 from kube_actors.operators.plan import (
     InvalidTest,
@@ -46,33 +42,20 @@ from kube_actors.operators.plan import (
 )
 from kube_actors.operators.record import (
     COUNT,
-    SAFETY,
-    WARNINGS,
     Difference,
-    Key,
-    OperatorViolation,
     Record,
     Timing,
     failures,
     field_rank,
-    is_custom,
     is_write,
-    written,
 )
-from kube_actors.operators.report import (
-    ONLY_THIS_SCHEDULE,
-    Diagnosis,
-    Verdict,
-    describe_goals,
-    describe_race,
-)
+from kube_actors.operators.report import Diagnosis, Verdict, diagnose, judged, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
 from kube_actors.operators.search.single_run import run_once
 
 _PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
 _RELAXATIONS_MAX = 8
-Field = tuple[Key, str]
 
 
 class Baseline:
@@ -145,14 +128,15 @@ class Baseline:
         while not self.usable and self._relax():
             pass
         self.verdict.test = test
+        failed = {name for run in self._failed_runs for name in failures(run)}
+        if any(finding.invariant == "idempotent" for finding in self.verdict.findings):
+            failed.add("idempotent")  # Every crash would replace the same password.
+            self.test = copy(self.test)
+            self.test.without |= {"idempotent"}
         if not self.usable:
-            self.verdict.notes.append("no fault was injected: there is no final state to compare")
-        elif failed := sorted({name for run in self._failed_runs for name in failures(run)}):
-            skipped = ", ".join(sorted(self.test.without - test.without))
-            note = f"the other runs tolerate what fails without faults ({', '.join(failed)})"
-            if skipped:
-                note += f", and do not check {skipped}"
-            self.verdict.notes.append(note)
+            self.verdict.notes.append(notes.NO_FINAL_STATE)
+        elif failed:
+            self.verdict.notes.append(notes.tolerated(failed, self.test.without - test.without))
 
     def _relax(self) -> bool:
         """Begin again without the check that failed, and keep its finding; False if impossible."""
@@ -201,19 +185,17 @@ class Baseline:
         test, verdict = self.test, self.verdict
         verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
         self._timing = learn_timing(test, first, verdict.mask.matters)
-        goals = unfinished_work(first, len(test.steps))
-        verdict.exempted.update(optional_failures(first, len(test.steps)))
-        if goals and "goal" not in test.without:
-            verdict.warnings.append(_finding("goal", describe_goals(goals), first))
+        steps = len(test.steps)
+        verdict.exempted.update(optional_failures(first, steps))
+        self._warn(schedules.unreached_goal(first, steps), first)
         defers = self._defers and not self.cache.reused
         seeds = [0] if defers else [0, *range(2, test.schedules + 1)]
         runs = self._run_schedules(seeds)
-        if self._has_fewer_objects(runs[0]) or self._missed_work(runs[0]):
+        missed_work = schedules.missed_work(runs[0], first, steps)
+        if missed_work or schedules.has_fewer_objects(runs[0], first):
             self._timing = with_recorded_steps(test, self._timing, first)
             runs = self._run_schedules(seeds)
-        if (missed := self._missed_work(runs[0])) and "goal" not in test.without:
-            text = f"it wrote {missed} only in the first fault-free run, so they are not compared"
-            verdict.warnings.append(_finding("goal", text, runs[0]))
+            self._warn(schedules.missed_work(runs[0], first, steps), runs[0])
         verdict.fault_free = runs[0]
         self.usable = not failures(runs[0])
         if self.usable and defers:
@@ -223,23 +205,9 @@ class Baseline:
         elif self.usable:
             self._compare(runs)
 
-    def _has_fewer_objects(self, record: Record) -> bool:
-        """Check whether a passing run ended before it made all that the first run's steps did."""
-        first = self._runs[0]
-        made = {work.key for work in real_work(first.moments) if not work.is_status}
-        resources = {key.resource for key in made & first.end.keys()}
-        expected, actual = (
-            Counter(key.resource for key in run.end if key.resource in resources)
-            for run in (first, record)
-        )
-        return bool(expected - actual) and not failures(record)
-
-    def _missed_work(self, record: Record) -> str:
-        """Name the resources that the first run's steps led to, but that a passing run lacks."""
-        steps = [each for each in self._runs[0].moments if each.step <= len(self.test.steps)]
-        missed = {work.key.resource for work in real_work(steps) if not work.is_status}
-        missed &= written(self._runs[0]) - written(record)
-        return "" if failures(record) else ", ".join(sorted(missed))
+    def _warn(self, symptom: Symptom | None, record: Record) -> None:
+        if symptom and symptom.invariant not in self.test.without:
+            self.verdict.warnings.append(diagnose(symptom, record))
 
     @property
     def is_finished(self) -> bool:
@@ -259,7 +227,7 @@ class Baseline:
         may_collide = self.jobs > 1 and self.test.operator.real_time
         if may_collide and any(_collided(run, self._runs[0]) for run in runs):
             self.jobs = 1
-            self.verdict.notes.append("runs did not overlap: two instances of the operator collide")
+            self.verdict.notes.append(notes.COLLIDED)
             runs = self._run(seeds, self._timing)
         return [self._confirm_and_report(run) for run in runs]
 
@@ -290,32 +258,23 @@ class Baseline:
         """Check, without a further run, whether a run ends as a longer fault-free one has."""
         if self._long_run is None or self.differences(record, self._long_run):
             return False
-        late = self.differences(record, self.verdict.fault_free)
-        self.verdict.exempted.update(Exempted(VARIES, f"{key} {path}") for key, path, *_ in late)
+        verdict = self.verdict
+        verdict.exempted.update(review.exempted_as_late(record, verdict.fault_free, verdict.mask))
         return True
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Detect fields in which the fault-free run is wrong, rather than the run ``record``.
-
-        These are the fields in which ``record`` agrees with a run that creates the final objects
-        directly. A fault can hide a step from the operator, which must then reach the same state
-        without it. Returns the finding and the warning, if any, and masks their fields.
-        """
+        """Return the finding and the warning, if the fault-free run is wrong and not ``record``."""
         verdict = self.verdict
-        fault_free = self.verdict.fault_free
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
-        if not (fields := agreed_fields(record, fault_free, direct, verdict.mask)):
+        ruling, verdict.mask = judge_path_dependence(
+            record, verdict.fault_free, direct, verdict.mask
+        )
+        verdict.exempted.update(ruling.exempted)
+        if not ruling.symptom:
             return None, None
-        errors, doubtful = compare_paths(fault_free, direct, verdict.mask)
-        differences = (*errors, *doubtful)
-        verdict.exempted.update(exempted_paths(fault_free, direct, verdict.mask))
-        verdict.mask = verdict.mask.hide(fields.union(difference[:2] for difference in differences))
-        if not differences:
-            return None, None
-        finding = _finding(ORACLE, f"{differences[0]} as after direct creation", fault_free)
-        finding = evolve(finding, differences=differences, reference=direct)
-        return (finding, None) if errors else (None, finding)
+        finding = diagnose(ruling.symptom, verdict.fault_free, reference=direct)
+        return (None, finding) if ruling.is_warning else (finding, None)
 
     @cached_property
     def _direct_creation_run(self) -> Record | None:
@@ -350,7 +309,9 @@ class Baseline:
             )
 
         slots = {seed: cache_slot(self.cache, self.test, seed, timing) for seed in seeds}
-        runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
+        expectations = Expectations.of(self.test, mask=self.verdict.mask)
+        cached = ((seed, self.cache.load(slot)) for seed, slot in slots.items())
+        runs = {seed: judged(run, expectations) for seed, run in cached if run}
         uncached = [seed for seed in slots if seed not in runs]
         rounds = [Round(uncached, max(1, min(self.jobs, len(uncached))))]
         with closing(run_rounds(run_seed, rounds, on_lost=_lost_run)) as results:
@@ -383,9 +344,9 @@ class Baseline:
 
     def _confirm_and_report(self, record: Record) -> Record:
         """Report a run's violations. Unless they are of safety, retry it with more time first."""
-        if failures(record) - set(SAFETY):
+        if reruns.may_be_slow(record):
             (rerun,) = self._run([record.seed], extended(self.test, self._timing))
-            self.verdict.exempted.update(exempted_by_rerun(record, rerun))
+            self.verdict.exempted.update(reruns.exempted_by_rerun(record, rerun))
             record = rerun
         self.verdict.fault_free_runs += 1
         self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
@@ -395,31 +356,27 @@ class Baseline:
     def _report(self, record: Record) -> None:
         """Add a run's violations to the verdict's findings or warnings, once per invariant."""
         verdict = self.verdict
-        verdict.exempted.update(exempted_in(record, verdict.mask))
+        verdict.exempted.update(review.exempted_in(record, verdict.mask))
         verdict.match_patterns(record)
         verdict.doubt_images(record)
-        for name in record.violations:
-            diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
-            if all(finding.invariant != name for finding in diagnoses):
-                is_race = record is not self._runs[0] and name not in WARNINGS
-                diagnoses.append(Diagnosis(name, (), _as_race(record, name) if is_race else record))
+        for symptom in schedules.fault_free_symptoms(record, is_first=record is self._runs[0]):
+            diagnoses = verdict.warnings if symptom.is_warning else verdict.findings
+            if all(finding.invariant != symptom.invariant for finding in diagnoses):
+                diagnoses.append(diagnose(symptom, record))
 
     def _compare(self, runs: list[Record]) -> None:
         """Mask the fields that vary between the passing runs, and report those that are races."""
         verdict = self.verdict
         self._runs += [run for run in runs if not failures(run)]
-        verdict.mask = verdict.mask.learn_volatile(self._runs)
-        varying = verdict.mask.variations(self._runs)
-        racy = {field: values for field, values in varying.items() if _is_race(field, values)}
-        verdict.mask = verdict.mask.hide(varying.keys() - racy.keys())
-        if racy and "race" not in self.test.without:
-            self._report_race(racy)
-        verdict.mask = verdict.mask.hide(racy)
+        verdict.mask, racy = schedules.learn_variations(verdict.mask, self._runs)
+        if racy and "race" not in self.test.without and self._report_race(racy):
+            verdict.mask = verdict.mask.with_reported(racy)
+        else:
+            verdict.mask = verdict.mask.hide(racy)
 
-    def _report_race(self, racy: dict[Field, list[str]]) -> None:
-        """Repeat the runs that disagree with a much longer wait, in case one was only slow."""
-        main_field = min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))
-        values = racy[main_field]
+    def _report_race(self, racy: schedules.Variations) -> bool:
+        """Repeat the runs that disagree with a much longer wait; False if one was only slow."""
+        values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
         disagreeing = [
             run for run, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
@@ -427,76 +384,45 @@ class Baseline:
         real_time = self.test.operator.real_time
         # In real time any seed may show it next, but those that did are the likeliest.
         suspects = [*disagreeing, *self._runs[2:]] if real_time else disagreeing[:1]
-        seeds = list(dict.fromkeys([0, *(run.seed for run in suspects)]))
-        runs: list[Record] = []
-        repeated = None
-        # On skipped time a long run is costly, and the first suspect mostly suffices.
-        size = min(self.jobs, 2) if getattr(self.test.operator, "skips_idle", False) else self.jobs
-        while not repeated and (batch := seeds[len(runs) : len(runs) + size]):
-            runs += (
-                self._run_against(runs[0], batch) if runs and real_time else self._run_long(batch)
-            )
-            reference = runs[0]
-            differing = (run for run in runs if self._racy_differences(run, reference, racy))
-            repeated = next(differing, None)
-        record, expected = (repeated, reference) if repeated else (disagreeing[0], self._runs[1])
-        differences = self._racy_differences(record, expected, racy)
-        if not differences or not (repeated or real_time):
-            return
-        key, path, *_ = differences[0]
-        text = describe_race(key, path, racy[key, path])
-        race = partial(evolve, _finding("race", text, record), differences=tuple(differences))
-        diagnoses = self.verdict.findings if repeated else self.verdict.warnings
-        divergence = self.verdict.mask.divergence(record, expected, differences)
-        diagnoses.append(race(repeats=bool(repeated), divergence=divergence, reference=expected))
 
-    def _racy_differences(
-        self, record: Record, expected: Record, racy: Iterable[Field]
-    ) -> list[Difference]:
-        return [
-            difference
-            for difference in self.differences(record, expected)
-            if difference[:2] in racy
-        ]
+        def race_in(pair: tuple[Record, Record]) -> Symptom | None:
+            return schedules.race_between(*pair, self.verdict.mask, racy)
+
+        repeated = repeat(self._long_pairs([run.seed for run in suspects]), race_in).failures
+        record, expected = pair = repeated[0] if repeated else (disagreeing[0], self._runs[1])
+        if not (symptom := race_in(pair)) or not (repeated or real_time):
+            return False
+        divergence = self.verdict.mask.divergence(record, expected, symptom.differences)
+        (self.verdict.findings if repeated else self.verdict.warnings).append(
+            diagnose(
+                symptom, record, repeats=bool(repeated), divergence=divergence, reference=expected
+            )
+        )
+        return True
+
+    def _long_pairs(self, seeds: Sequence[int]) -> Iterator[tuple[Record, Record]]:
+        """Yield a run with a long wait for each seed, paired with such a run of seed 0."""
+        operator, seeds = self.test.operator, list(dict.fromkeys([0, *seeds]))
+        # On skipped time a long run is costly, and the first suspect mostly suffices.
+        size = min(self.jobs, 2) if getattr(operator, "skips_idle", False) else self.jobs
+        reference = None
+        for start in range(0, len(seeds), size):
+            batch = seeds[start : start + size]
+            if reference and operator.real_time:
+                runs = self._run_against(reference, batch)
+            else:
+                runs = self._run_long(batch)
+            reference = reference or runs[0]
+            yield from ((run, reference) for run in runs)
 
 
 def _writes(record: Record) -> set[tuple[str, str]]:
     return {(line.verb, line.resource) for line in record.lines if is_write(line)}
 
 
-def _is_race(field: Field, values: list[str]) -> bool:
-    """Check whether a field ends with one of a few values, which the operator chooses.
-
-    The first run waits longer than the others, so it alone proves nothing.
-    """
-    key, path = field
-    # The cluster's own controllers write the status of built-in objects.
-    builtin_status = path.startswith(".status.") and not is_custom(key)
-    bookkeeping = is_bookkeeping(path, *(value.strip("'") for value in values))
-    few_outcomes = len(set(values)) <= max(2, len(values) // 2)
-    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
-
-
 def _collided(record: Record, alone: Record) -> bool:
     """Check whether a run suffered from others, as when the operator listens on a fixed port."""
     return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
-
-
-def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
-    record = evolve(record, violations=dict(record.violations))
-    record.violate(invariant, text)
-    record.violations[invariant] = evolve(record.violations[invariant], text=text)
-    return Diagnosis(invariant, (), record)
-
-
-def _as_race(record: Record, invariant: str) -> Record:
-    """Return a run whose violation says that it depends on the schedule."""
-    violation = record.violations[invariant]
-    violation = evolve(violation, text=violation.text + ONLY_THIS_SCHEDULE)
-    if isinstance(violation, OperatorViolation):
-        facts = violation.facts._replace(detail=violation.facts.detail + ONLY_THIS_SCHEDULE)
-        violation = evolve(violation, facts=facts)
-    return evolve(record, violations=record.violations | {invariant: violation})
 
 
 def _lost_run(seed: int, reason: str) -> InvalidTest:

@@ -19,12 +19,13 @@ import anyio
 
 from kube_actors.campaign import runner
 from kube_actors.host import is_skipping, skipped_time
-from kube_actors.operators.judge import Mask
+from kube_actors.operators.judge import Expectations, Mask
 from kube_actors.operators.plan import FAULTS, InjectionPoint, OperatorTest
 from kube_actors.operators.record import NOISE, NamespacesDenied, Record, State, Timing
+from kube_actors.operators.report import judged
 from kube_actors.operators.run import OperatorRun, Variant
 from kube_actors.operators.runners import Command, ForkableLoop, Program
-from kube_actors.operators.search.single_run import Expectations, run_once
+from kube_actors.operators.search.single_run import run_once
 
 SEED = 0
 """The seed of explored runs. A seed also decides the boot, so other seeds share nothing."""
@@ -62,7 +63,7 @@ class Checkpoints(runner.Forks[Record]):
         points = {0, *steps} if steps and can_fork(test) else ()
         for fault, _ in FAULTS.values() if points else ():
             str(fault)  # This imports and generates code, which every fork would do again.
-        expectations = Expectations(fault_free, mask)
+        expectations = Expectations.of(test, fault_free, mask)
         if isinstance(test.operator, Command):
             points = {0} if points and not _lacked_namespaces(fault_free) else ()
             super().__init__(lambda: _CommandRun(copy(test), expectations), points)
@@ -82,14 +83,14 @@ class Checkpoints(runner.Forks[Record]):
         """Do what ``run_once`` does. ``test`` is our own, or has other steps and no ``expect``."""
         timing = timing or (fault_free.timing if fault_free else None)
         if seed == SEED and mask and timing:
-            variant = None
+            variant, expectations = None, Expectations.of(test, fault_free, mask)
             same_test = test is self._test and fault_free is self._fault_free
             if not (same_test and mask == self._mask and timing == self._fault_free.timing):
                 steps = None if test is self._test else test.steps
-                variant = Variant(steps, Expectations(fault_free, mask), timing)
+                variant = Variant(steps, expectations, timing)
             fork_step = 0 if variant else _first_step(faults)
             if record := self.fork((faults, variant), fork_step):
-                return record
+                return judged(record, expectations)
         return run_once(test, seed, faults, fault_free, mask, timing=timing)
 
 

@@ -4,16 +4,15 @@ This is the task of a worker process. A violation is confirmed by a run that wai
 an operator that is only slow to recover is not reported.
 """
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from attrs import evolve, frozen
 
-from kube_actors.campaign import Exempted, minimize
-from kube_actors.operators.judge import NOT_REPEATED, SLOW, Cause, Mask, exempted_against
+from kube_actors.campaign import Exempted, minimize, repeat
+from kube_actors.operators.judge import Cause, Mask, reruns, review, schedules
 from kube_actors.operators.plan import Faults, OperatorTest, Plan, extended
-from kube_actors.operators.record import SAFETY, Change, Record, Remark
-from kube_actors.operators.report import Diagnosis
+from kube_actors.operators.record import Record
+from kube_actors.operators.report import Diagnosis, diagnose
 from kube_actors.operators.search.single_run import run_once
 
 _REPETITIONS = 2
@@ -27,22 +26,14 @@ class Outcome:
         confirmed: The violations that are findings.
         unconfirmed: Those that did not happen again.
         recovery_s: The time that the operator needed, if it recovered with the longer wait.
+        exempted: The exemptions for the violations that are no findings.
     """
 
     record: Record
     confirmed: Sequence[Diagnosis] = ()
     unconfirmed: Sequence[Diagnosis] = ()
     recovery_s: float = 0.0
-
-    @property
-    def exempted(self) -> list[Exempted]:
-        """The violations that the reruns did not confirm."""
-        doubtful = {finding.invariant for finding in self.unconfirmed}
-        slow = self.record.violations.keys() - doubtful - set(SAFETY) if self.recovery_s else ()
-        return [
-            *(Exempted(NOT_REPEATED, finding.text) for finding in self.unconfirmed),
-            *(Exempted(SLOW, self.record.violations[name].text) for name in slow),
-        ]
+    exempted: Sequence[Exempted] = ()
 
 
 @frozen
@@ -65,39 +56,34 @@ class Attempt:
             return Outcome(record)
         invariant, faults = unexplained[0].invariant, unexplained[0].faults
         smallest = self._shrink(record, invariant, faults)
-        # A real-time run may miss by chance; a shrunk one may have kept a fault that is only slow.
-        candidates = [smallest, smallest] if self.test.operator.real_time else [smallest]
-        if smallest != faults:
-            candidates.append(faults)
-        proven = () if record.has_coarse_jumps else SAFETY
-        safety = [
-            evolve(finding, repeats=False) for finding in unexplained if finding.invariant in proven
-        ]
-        recovery_s = 0.0
-        for index, candidate in enumerate(candidates):
-            if recovery_s and candidate == smallest:
-                continue
-            rerun = self._run(plan.seed, candidate, longer=True)
-            if rerun.violations:
-                repeated = list(self.findings(rerun, candidate))
-                if self.test.operator.real_time:
-                    reruns = candidates[: index + 1].count(candidate)
-                    made = [record] if plan.is_repetition and candidate == faults else []
-                    repeated = self._with_recurrence(repeated, candidate, reruns, made)
-                unrepeated = (
-                    finding for finding in safety if finding.invariant not in rerun.violations
-                )
-                return Outcome(record, [*repeated, *unrepeated])
-            if rerun.lasted_s > record.lasted_s or not self.test.operator.real_time:
-                recovery_s = _recovery_s(rerun, len(self.test.steps)) / self.test.operator.pace
-        flaky = [
-            evolve(finding, repeats=False)
-            for finding in unexplained
-            if finding.invariant not in proven
-        ]
-        if recovery_s:  # Slowness explains all but a violation of safety.
-            flaky = [finding for finding in flaky if finding.invariant in SAFETY]
-        return Outcome(record, safety, flaky, recovery_s)
+        operator, recovery_s = self.test.operator, 0.0
+
+        def longer_runs() -> Iterator[tuple[Faults, Record]]:
+            # A real-time run may miss by chance; a shrunk run may keep a fault that is only slow.
+            nonlocal recovery_s
+            for _ in range(2 if operator.real_time else 1):
+                if not recovery_s:
+                    yield smallest, (rerun := self._run(plan.seed, smallest, longer=True))
+                    recovery_s = self._recovery_s(record, rerun)
+            if smallest != faults:
+                yield faults, (rerun := self._run(plan.seed, faults, longer=True))
+                recovery_s = self._recovery_s(record, rerun) or recovery_s
+
+        repetitions = repeat(longer_runs(), lambda each: each[1].violations)
+        if not repetitions.failures:
+            proven, doubtful, exempted = reruns.judge_unrepeated(
+                unexplained, has_recovered=bool(recovery_s)
+            )
+            return Outcome(record, proven, doubtful, recovery_s, exempted)
+        ((kept, rerun),) = repetitions.failures
+        repeated = list(self.findings(rerun, kept))
+        if operator.real_time and repeated:
+            made = [run for each, run in repetitions.runs if each == kept]
+            made += [record] if plan.is_repetition and kept == faults else []
+            repeated = self._with_recurrence(repeated, kept, made)
+        unrepeated = [each for each in unexplained if each.invariant not in rerun.violations]
+        proven, _, _ = reruns.judge_unrepeated(unrepeated, has_recovered=False)
+        return Outcome(record, [*repeated, *proven])
 
     def findings(self, record: Record, faults: Faults) -> Iterator[Diagnosis]:
         """Describe each violation of a run, with those of its ``faults`` that were injected."""
@@ -105,34 +91,31 @@ class Attempt:
         for invariant in record.violations:
             if invariant != "final-state":
                 yield Diagnosis(invariant, injected, record)
-                continue
-            if differences := self.mask.compare(record, self.fault_free):
-                violation = evolve(record.violations[invariant], text=str(differences[0]))
-                current = evolve(record, violations=record.violations | {invariant: violation})
-                yield Diagnosis(invariant, injected, current, differences=tuple(differences))
+            elif symptom := schedules.difference_from(record, self.fault_free, self.mask):
+                yield diagnose(symptom, record, faults=injected)
 
     def exempted(self, record: Record) -> Iterator[Exempted]:
         """Yield what a run shows, also against ``fault_free``, without failing for it."""
-        return exempted_against(record, self.fault_free, self.mask, self.test)
+        return review.exempted_against(record, self.fault_free, self.mask, self.test)
+
+    def _recovery_s(self, record: Record, rerun: Record) -> float:
+        operator, steps = self.test.operator, len(self.test.steps)
+        return reruns.recovery_s(record, rerun, steps, real_time=operator.real_time) / operator.pace
 
     def _with_recurrence(
-        self, repeated: list[Diagnosis], faults: Faults, reruns: int, made: Sequence[Record]
+        self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Count how often each violation recurs. It showed in the last of the ``reruns`` so far.
+        """Count how often each violation recurs in the repetitions ``made``, and in cheap ones."""
+        missing = (
+            _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
+        )
+        runs = [*made, *(self._run(made[0].seed, faults) for _ in range(missing))]
 
-        ``made`` holds further repetitions that need not be run again.
-        """
-        extra_runs = list(made)
-        if repeated and getattr(self.test.operator, "skips_idle", False):  # Such runs are cheap.
-            seed = repeated[0].record.seed
-            extra_runs += [
-                self._run(seed, faults) for _ in range(_REPETITIONS - reruns - len(made))
-            ]
-        counts = Counter(invariant for record in extra_runs for invariant in record.violations)
-        return [
-            evolve(finding, recurrence=(1 + counts[finding.invariant], reruns + len(extra_runs)))
-            for finding in repeated
-        ]
+        def with_count(finding: Diagnosis) -> Diagnosis:
+            counted = repeat(runs, lambda run: finding.invariant in run.violations, counts_all=True)
+            return evolve(finding, recurrence=counted.recurrence)
+
+        return list(map(with_count, findings))
 
     def _run(self, seed: int, faults: Faults, *, longer: bool = False) -> Record:
         timing = self.fault_free.timing
@@ -147,14 +130,3 @@ class Attempt:
             return rerun if invariant in rerun.violations else None
 
         return minimize(faults, record, reproduce).faults
-
-
-def _recovery_s(record: Record, steps: int) -> float:
-    """Return the time from the last fault or step to the last change of the scenario."""
-    began_s = ended_s = 0.0
-    for at_s, step, event in record.moments:
-        if step <= steps and isinstance(event, Remark) and event.who in ("fault", "user"):
-            began_s = at_s
-        elif step <= steps and isinstance(event, Change):
-            ended_s = at_s
-    return max(ended_s - began_s, 1.0)

@@ -12,7 +12,7 @@ from attrs import evolve
 from kube_actors._base.compat_hooks import accepts_old_keywords
 from kube_actors.campaign import Budget, Limit, Round, run_rounds
 from kube_actors.host.features import NETWORK_NAMESPACES
-from kube_actors.operators.judge import Cause, Mask, find_gap
+from kube_actors.operators.judge import Cause, Mask, review, schedules
 from kube_actors.operators.plan import (
     InjectionPoint,
     InvalidTest,
@@ -24,7 +24,7 @@ from kube_actors.operators.plan import (
     parse_point,
     random_points,
 )
-from kube_actors.operators.report import Diagnosis, RunResult, Verdict
+from kube_actors.operators.report import Diagnosis, RunResult, Verdict, diagnose, notes
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.search.baseline import Baseline
@@ -96,7 +96,7 @@ def search(
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - verdict.covered}:
-                verdict.notes.append("an injection point was not reached: the others were tried")
+                verdict.notes.append(notes.POINT_NOT_REACHED)
                 plans = _plans(test, verdict, (), True, option)
                 runs.make([plan for plan in plans if plan.faults[0].fault in unreached], budget)
             # A fix may remove every request that the fault could hit, and its test must then pass.
@@ -105,6 +105,7 @@ def search(
             plans = _plans(test, verdict, seeds, explore, option)
             runs.make(plans, budget, expired)
             wanted_faults = bool(plans and budget)
+            verdict.is_exhaustive = explore is True and verdict.runs == len(plans)
             timed_out = verdict.missed == verdict.runs < min(len(plans), budget) and expired()
         note_gap(verdict, test, wanted_faults=wanted_faults, timed_out=timed_out)
     verdict.notes += run_cache.notes
@@ -118,7 +119,7 @@ def note_gap(
 ) -> None:
     """Mark a finished search that proves nothing."""
     injected = verdict.runs - verdict.missed
-    verdict.gap = find_gap(
+    verdict.gap = review.find_gap(
         test,
         verdict.fault_free,
         verdict.mask,
@@ -263,7 +264,7 @@ class _Runs:
                 cache.add(name_of(plan), revealed=verdict.ids != ids_before)
                 self._progress(verdict, planned)
         if limits.reached is Limit.TIME:
-            verdict.notes.append("stopped early, by the time limit")
+            verdict.notes.append(notes.stopped_early(Limit.TIME))
 
     def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
         """Take ``count`` plans from the queue."""
@@ -342,20 +343,17 @@ class _Runs:
 
     def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
         """Describe the differences under the current mask; call those without faults a race."""
-        differences = self._baseline.differences(finding.record, self._verdict.fault_free)
-        if not differences:
-            return []
-        name = "final-state" if finding.faults else "race"
-        violation = evolve(finding.record.violations["final-state"], invariant=name)
-        record = evolve(
-            finding.record, violations={name: evolve(violation, text=str(differences[0]))}
+        verdict, record = self._verdict, finding.record
+        symptom = schedules.difference_from(
+            record, verdict.fault_free, verdict.mask, has_faults=bool(finding.faults)
         )
-        if not finding.faults:
-            self._verdict.mask = self._verdict.mask.hide(
-                [difference[:2] for difference in differences]
-            )
-        updated = evolve(finding, invariant=name, record=record, differences=tuple(differences))
-        return [] if name in self._test.without else [updated]
+        if symptom and not finding.faults:
+            verdict.mask = verdict.mask.hide([each[:2] for each in symptom.differences])
+            record = evolve(record, violations={})
+        if not symptom or symptom.invariant in self._test.without:
+            return []
+        details = {name: getattr(finding, name) for name in ("faults", "repeats", "recurrence")}
+        return [diagnose(symptom, record, **details)]
 
     def _index_of_cause(self, finding: Diagnosis) -> int | None:
         for index, known in enumerate(self._verdict.findings):

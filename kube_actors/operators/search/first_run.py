@@ -5,9 +5,10 @@ from copy import copy
 from attrs import evolve
 
 from kube_actors.campaign import Exempted
-from kube_actors.operators.judge import VARIES, Mask, exempted_by_rerun
+from kube_actors.operators.judge import Expectations, Mask, reruns, symptom_of
 from kube_actors.operators.plan import OperatorTest, extended, initial_timing, variant
-from kube_actors.operators.record import SAFETY, WARNINGS, Record, Timing, facts_of, failures
+from kube_actors.operators.record import WARNINGS, Record, Timing, failures
+from kube_actors.operators.report import judged
 from kube_actors.operators.run_cache import Cache
 from kube_actors.operators.search.single_run import check_start, run_once
 
@@ -31,16 +32,19 @@ def make_first_run(
     first = _first_run(cache, test)
     idle = test.steps and not first.wrote and "progress" not in test.without
     exempted: set[Exempted] = set()
-    if idle or failures(first) - set(SAFETY):
+    if idle or reruns.may_be_slow(first):
         hurried, first = first, _first_run(cache, test, timing=extended(test, initial_timing(test)))
-        exempted.update(exempted_by_rerun(hurried, first))
+        exempted.update(reruns.exempted_by_rerun(hurried, first))
     check_start(test, first)
     mask = Mask(test.uncompared, varying, given=test.given).learn_standing(first)
     if first.leaks and not failures(first):
         first, mask = _without_standing_objects(cache, test, first, mask)
-    restart_changed_state = "idempotent" in first.violations
-    if restart_changed_state and _change_is_time_driven(cache, test, first, mask):
-        exempted.add(Exempted(VARIES, first.violations.pop("idempotent").text))
+    if "idempotent" in first.violations:
+        timing = evolve(first.timing or initial_timing(test), final_wait_s=test.settle_s)
+        later = _first_run(cache, test, mask=mask, timing=timing)
+        if time_driven := reruns.exempted_by_later_restart(first, later):
+            exempted.update(time_driven)
+            del first.violations["idempotent"]
     return first, mask, exempted
 
 
@@ -55,10 +59,11 @@ def _first_run(
 ) -> Record:
     """Make a run with the first seed, or read it. Only runs that pass are kept."""
     slot = cache_slot(cache, test, 1, timing)
-    if (record := cache.load(slot)) is None:
-        record = run_once(test, 1, mask=mask, timing=timing)
-        if not failures(record):
-            cache.save(slot, record)
+    if cached := cache.load(slot):
+        return judged(cached, Expectations.of(test, mask=mask))
+    record = run_once(test, 1, mask=mask, timing=timing)
+    if not failures(record):
+        cache.save(slot, record)
     return record
 
 
@@ -83,13 +88,6 @@ def _without_standing_objects(
     return first, mask
 
 
-def _change_is_time_driven(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
-    """Check whether a later restart changes nothing: then time caused the change, as by a TTL."""
-    timing = first.timing or initial_timing(test)
-    later = _first_run(cache, test, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
-    return "idempotent" not in later.violations and not failures(later)
-
-
 def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
     """Return a test that tolerates the violations of a fault-free run, and little else.
 
@@ -98,13 +96,13 @@ def relaxed(test: OperatorTest, record: Record) -> OperatorTest | None:
     """
     test = copy(test)
     for name, violation in record.violations.items():
-        facts = facts_of(violation)
+        symptom = symptom_of(violation)
         if name == "no-secret-logged":
-            test.logged_keys |= {facts.logged[0].name}
+            test.logged_keys |= {symptom.logged[0].name}
         elif name in ("expect", "always"):
             checks = enumerate(getattr(test, name))
-            others = [check for index, check in checks if index != facts.check]
-            setattr(test, name, () if facts.check is None else others)
+            others = [check for index, check in checks if index != symptom.check]
+            setattr(test, name, () if symptom.check is None else others)
         elif name in _CONSEQUENCES and name not in test.without:
             if record.hot_loop or not record.wrote:
                 return None

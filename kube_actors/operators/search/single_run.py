@@ -1,12 +1,12 @@
-"""One run of a test, connected with the oracles that say when it may end."""
+"""One run of a test, connected with the judge."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from copy import copy
 
-from attrs import evolve, frozen
+from attrs import evolve
 
 from kube_actors._base.compat_hooks import accepts_old_keywords
-from kube_actors.operators.judge import Mask, lack_of_progress, loss
+from kube_actors.operators.judge import Expectations, Mask
 from kube_actors.operators.plan import (
     InjectionPoint,
     OperatorTest,
@@ -14,63 +14,10 @@ from kube_actors.operators.plan import (
     initial_timing,
     variant,
 )
-from kube_actors.operators.record import (
-    WARNINGS,
-    Change,
-    Key,
-    NamespacesDenied,
-    Record,
-    State,
-    Timing,
-)
-from kube_actors.operators.report import describe_loss, describe_start_failure, describe_unmet
+from kube_actors.operators.record import WARNINGS, NamespacesDenied, Record, Timing
+from kube_actors.operators.report import describe_start_failure, judged
 from kube_actors.operators.run import OperatorRun
 from kube_actors.operators.stand_ins import Script, skeleton
-
-
-@frozen
-class Expectations:
-    """Answers a run's questions by comparing it with ``fault_free``, if any, under ``mask``."""
-
-    fault_free: Record | None
-    mask: Mask
-
-    @classmethod
-    def of(
-        cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
-    ) -> "Expectations":
-        """Return those of a test. By default only the fields that it ignores are masked."""
-        return cls(fault_free, mask or Mask(test.uncompared, given=test.given))
-
-    def matters(self, change: Change) -> bool:
-        """Check whether a change alters anything that is compared."""
-        return self.mask.matters(change)
-
-    def may_remain(self, key: Key, state: State) -> bool:
-        """Check whether an object outlives the user's objects without faults too."""
-        return self.mask.may_remain(key, state)
-
-    def difference(self, record: Record) -> str:
-        """Describe how the end of a run differs from that of ``fault_free``."""
-        if self.fault_free is None:
-            return ""
-        return next(map(str, self.mask.compare(record, self.fault_free)), "")
-
-    def expecting(self, record: Record) -> "Expectations":
-        """Return the expectations for which ``record`` is the fault-free run."""
-        return Expectations(record, self.mask.learn_volatile([record]))
-
-    def loss(self, record: Record, test: OperatorTest) -> str:
-        """Describe an object that the operator deleted more often than without faults."""
-        if self.fault_free is None:
-            return ""
-        lost = loss(record, self.fault_free, len(test.steps), real_time=test.operator.real_time)
-        return describe_loss(lost) if lost else ""
-
-    def lack_of_progress(self, record: Record, changed: Collection[str]) -> str:
-        """Describe why the operator cannot work on the resources that the steps ``changed``."""
-        unmet = lack_of_progress(record, changed)
-        return describe_unmet(unmet) if unmet else ""
 
 
 @accepts_old_keywords
@@ -101,7 +48,8 @@ def run_once(
         InvalidConfig: The cluster cannot be made.
     """
     expectations = Expectations.of(test, fault_free, mask)
-    return OperatorRun(test, seed, faults, expectations, timing, schedule).execute()
+    run = OperatorRun(test, seed, faults, expectations, timing, schedule)
+    return judged(run.execute(), expectations)
 
 
 def check_start(test: OperatorTest, first: Record) -> None:

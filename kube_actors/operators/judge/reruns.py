@@ -1,0 +1,66 @@
+"""Judges a failed run by its repetitions, which wait much longer. Pure."""
+
+from collections.abc import Iterator, Sequence
+from typing import TypeVar
+
+from attrs import evolve
+
+from kube_actors.campaign import Exempted
+from kube_actors.operators.judge.exemptions import NOT_REPEATED, SLOW, VARIES
+from kube_actors.operators.judge.failures import Failure
+from kube_actors.operators.judge.symptoms import symptom_of
+from kube_actors.operators.record import SAFETY, Change, Record, Remark, failures
+
+_F = TypeVar("_F", bound=Failure)
+
+
+def may_be_slow(record: Record) -> bool:
+    """Check whether a run has failed in a way that more time could undo."""
+    return bool(failures(record) - set(SAFETY))
+
+
+def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
+    """Yield the violations of a run that its repetition with a longer wait does not have."""
+    for invariant in sorted(failures(record) - rerun.violations.keys()):
+        yield symptom_of(record.violations[invariant]).exempted_as(SLOW)
+
+
+def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
+    """Excuse what a restart changed, if a later restart changes nothing: time was the cause."""
+    if "idempotent" in later.violations or failures(later):
+        return []
+    differences = symptom_of(first.violations["idempotent"]).differences
+    return [Exempted(VARIES, f"{key} {path}") for key, path, *_ in differences]
+
+
+def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) -> float:
+    """Return how long a passing repetition took to recover; 0 if it passed by chance."""
+    if rerun.violations or (real_time and rerun.lasted_s <= record.lasted_s):
+        return 0.0
+    began_s = ended_s = 0.0
+    for at_s, step, event in rerun.moments:
+        if step <= steps and isinstance(event, Remark) and event.who in ("fault", "user"):
+            began_s = at_s
+        elif step <= steps and isinstance(event, Change):
+            ended_s = at_s
+    return max(ended_s - began_s, 1.0)
+
+
+def judge_unrepeated(
+    unrepeated: Sequence[_F], *, has_recovered: bool
+) -> tuple[list[_F], list[_F], list[Exempted]]:
+    """Divide the failures that no repetition showed into findings, warnings and exemptions.
+
+    A violation of safety needs no repetition, unless coarse jumps of the clock may have caused it.
+    """
+    findings, warnings, exempted = [], [], []
+    for failure in (evolve(each, repeats=False) for each in unrepeated):
+        is_safety = failure.invariant in SAFETY
+        if is_safety and not failure.record.has_coarse_jumps:
+            findings.append(failure)
+        elif has_recovered and not is_safety:
+            exempted.append(failure.symptom.exempted_as(SLOW))
+        else:
+            warnings.append(failure)
+            exempted.append(failure.symptom.exempted_as(NOT_REPEATED))
+    return findings, warnings, exempted

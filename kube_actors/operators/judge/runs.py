@@ -1,0 +1,163 @@
+"""Judges one run: which of its incidents violate an invariant, and when it may stop. Pure."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from attrs import evolve, frozen
+
+from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.goal import lack_of_progress
+from kube_actors.operators.judge.losses import loss
+from kube_actors.operators.judge.passwords import replaced_passwords
+from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.symptoms import Flaw, Symptom
+from kube_actors.operators.plan import OperatorTest
+from kube_actors.operators.record import (
+    WARNINGS,
+    Change,
+    Incident,
+    IncidentType,
+    Key,
+    Record,
+    RestartRequested,
+)
+
+_VIOLATES: Final = {
+    IncidentType.HOT_LOOP: "quiescence",
+    IncidentType.NO_QUIESCENCE: "quiescence",
+    IncidentType.LIVELOCK: "quiescence",
+    IncidentType.EXIT_AT_START: "alive",
+    IncidentType.API_UNUSED: "alive",
+    IncidentType.CRD_ABSENT: "alive",
+    IncidentType.WEBHOOK_DOWN: "alive",
+    IncidentType.STEP_TIMEOUT: "expect",
+    IncidentType.CHECK_FAILED: "always",
+    IncidentType.CLUSTER_ERROR: "internal-error",
+    IncidentType.SECRET_LOGGED: "no-secret-logged",
+}
+"""The incidents that violate an invariant by themselves."""
+_VOIDS_RUN: Final = (IncidentType.LIVELOCK, IncidentType.CLUSTER_ERROR)
+"""After these, a run cannot pass, whichever invariants the test leaves out."""
+_EXITS_MAX, _EXITS_EXCUSED_PER_FAULT = 3, 3
+"""To exit and restart is a valid way to survive a fault."""
+
+
+@frozen
+class Expectations:
+    """What a run must do: end as ``fault_free``, if there is one, and keep the test's invariants.
+
+    ``steps`` is the number of the test's steps. The other attributes are those of the test.
+    """
+
+    fault_free: Record | None
+    mask: Mask
+    steps: int
+    without: frozenset[str] = frozenset()
+    real_time: bool = False
+    logged_keys: frozenset[str] = frozenset()
+
+    @classmethod
+    def of(
+        cls, test: OperatorTest, fault_free: Record | None = None, mask: Mask | None = None
+    ) -> "Expectations":
+        """Return the expectations of a test. By default only its ignored fields are masked."""
+        mask = mask or Mask(test.uncompared, given=test.given)
+        real_time = test.operator.real_time
+        return cls(fault_free, mask, len(test.steps), test.without, real_time, test.logged_keys)
+
+    def matters(self, change: Change) -> bool:
+        """Check whether a change alters anything that is compared."""
+        return self.mask.matters(change)
+
+    def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
+        """Check whether a longer wait has nothing to gain, if the ``wait`` ended like this."""
+        return all(each.invariant in self.without for each in self._pending(record, wait))
+
+    def may_stop_run(self, record: Record) -> bool:
+        """Check whether a run has failed by its latest incident."""
+        symptom = self._symptom(record, record.incidents[-1])
+        return symptom is not None and symptom.invariant not in WARNINGS
+
+    def symptoms(self, record: Record) -> Iterator[tuple[Symptom, Incident]]:
+        """Yield a run's symptoms up to its first failure, and those that no failure explains."""
+        has_failed = False
+        for incident in record.incidents:
+            if has_failed and incident.type not in (*_VOIDS_RUN, IncidentType.SECRET_LOGGED):
+                continue
+            until_then = evolve(record, moments=record.moments[: incident.position])
+            if symptom := self._symptom(until_then, incident):
+                has_failed |= symptom.invariant not in WARNINGS
+                yield symptom, incident
+
+    def leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
+        """Return those of the ``remaining`` objects that should have gone with the user's."""
+        objects = record.objects if remaining else {}
+        return [key for key in remaining if not self.mask.may_remain(key, objects)]
+
+    def _symptom(self, record: Record, incident: Incident) -> Symptom | None:
+        """Return the first symptom of an incident at which ``record`` ends."""
+        for symptoms in (self._pending(record, incident), self._lasting(record, incident)):
+            for symptom in symptoms:
+                if symptom.invariant not in self.without or incident.type in _VOIDS_RUN:
+                    return symptom
+        return None
+
+    def _pending(self, record: Record, wait: Incident) -> Iterator[Symptom]:
+        """Yield the symptoms at the end of a wait, which a longer wait may remove."""
+        if wait.stuck:
+            yield Symptom("finalizers", Flaw.STUCK_DELETION, key=wait.stuck, names=wait.names)
+        if wait.type is IncidentType.FINAL_STATE_AWAITED:
+            if wait.subject:
+                yield Symptom("expect", IncidentType.CHECK_FAILED, wait.subject, check=wait.check)
+            if self.fault_free and (differences := self.mask.compare(record, self.fault_free)):
+                yield Symptom("final-state", Flaw.DIFFERENCE, differences=tuple(differences))
+        elif wait.type is IncidentType.RESTART_AWAITED:
+            yield from self._changed_by_restart(record)
+        elif leaks := self.leaks(record, wait.remaining):
+            yield Symptom("no-leak", Flaw.LEAK, key=leaks[0])
+
+    def _lasting(self, record: Record, incident: Incident) -> Iterator[Symptom]:
+        """Yield the symptoms of an incident that no wait can remove."""
+        kind = incident.type
+        if kind in _VIOLATES:
+            if not (incident.logged and incident.logged[0].name in self.logged_keys):
+                symptom = Symptom(_VIOLATES[kind], kind, incident.subject, count=incident.count)
+                yield evolve(symptom, check=incident.check, logged=incident.logged)
+        elif kind is IncidentType.EXIT:
+            earlier = (each for each in record.incidents if each.position <= incident.position)
+            exits = sum(each.type is kind for each in earlier)
+            if exits >= _EXITS_MAX + _EXITS_EXCUSED_PER_FAULT * len(record.injected):
+                yield Symptom("alive", Flaw.CRASH_LOOP, detail=incident.subject, count=exits)
+        elif kind is IncidentType.STEPS_ENDED and self.steps and not self.fault_free:
+            if unmet := lack_of_progress(record, incident.names):
+                yield Symptom("progress", Flaw.UNMET_GOALS, goals=(unmet,))
+        elif kind is IncidentType.FINAL_STATE_AWAITED and self.fault_free:
+            if lost := loss(record, self.fault_free, self.steps, real_time=self.real_time):
+                yield Symptom("no-loss", Flaw.LOSS, key=lost.key, loss=lost)
+            yield from self._replaced_under_faults(record, self.fault_free)
+
+    def _changed_by_restart(self, record: Record) -> Iterator[Symptom]:
+        """Compare the state after the test's own restart with the run's ``end``."""
+        events = [moment.what for moment in record.moments]
+        position = events.index(RestartRequested())
+        state = dict(record.end)
+        for change in (event for event in events[position:] if isinstance(event, Change)):
+            state.pop(change.key, None)
+            state |= {change.key: change.after} if change.after else {}
+        before = evolve(record, moments=record.moments[:position])
+        differences = self.mask.learn_volatile([before]).compare(evolve(record, end=state), before)
+        if not differences:
+            return
+        replaced = {each[:2] for each, _ in replaced_passwords(record, self.mask.names)}
+        passwords = [each for each in differences if each[:2] in replaced]
+        kind = Flaw.REPLACED_PASSWORD if passwords else Flaw.DIFFERENCE
+        yield Symptom("idempotent", kind, differences=tuple(passwords or differences))
+
+    def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
+        """Find a password that changes after a restart, and never does without faults."""
+        names = self.mask.names
+        for difference, is_after_restart in replaced_passwords(record, names):
+            usual = (each[:2] for each, _ in replaced_passwords(fault_free, names))
+            is_wanted = is_after_restart and not is_ignored(*difference[:2], self.mask.ignored)
+            if is_wanted and difference[:2] not in usual:
+                yield Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(difference,))

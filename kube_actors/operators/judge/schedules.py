@@ -1,0 +1,103 @@
+"""Judges the fault-free runs of one scenario against each other. Pure.
+
+A field that ends with a new value in almost every run is volatile. A field that ends with one of a
+few values shows a race.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+
+from attrs import evolve
+
+from kube_actors.operators.judge.bookkeeping import is_bookkeeping
+from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.symptoms import Flaw, Symptom, symptom_of
+from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.record import WARNINGS, Key, Record, failures, is_custom, written
+
+Variations = dict[tuple[Key, str], list[str]]
+"""The value of fields in each run. The first run waits longest, and the second is the reference."""
+
+
+def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variations]:
+    """Return a mask with the volatile fields of passing runs, and the fields that may be races."""
+    mask = mask.learn_volatile(runs)
+    varying = mask.variations(runs)
+    racy = {field: values for field, values in varying.items() if _has_few_outcomes(field, values)}
+    mask = mask.hide(varying.keys() - racy.keys())
+    # No mask hides the number of orphans, or a field that the user insists on.
+    unmasked = mask.variations(runs) if len(racy) < len(varying) else racy
+    return mask, {field: values for field, values in unmasked.items() if len(set(values[1:])) > 1}
+
+
+def _has_few_outcomes(field: tuple[Key, str], values: list[str]) -> bool:
+    """Check whether a field ends with one of a few values, which the operator chooses.
+
+    The first run waits longer than the others, so it alone proves nothing.
+    """
+    key, path = field
+    # The cluster's own controllers write the status of built-in objects.
+    builtin_status = path.startswith(".status.") and not is_custom(key)
+    bookkeeping = is_bookkeeping(path, *(value.strip("'") for value in values))
+    few_outcomes = len(set(values)) <= max(2, len(values) // 2)
+    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
+
+
+def race_between(record: Record, expected: Record, mask: Mask, racy: Variations) -> Symptom | None:
+    """Return the race, if two fault-free runs differ in one of the ``racy`` fields."""
+    differences = tuple(each for each in mask.compare(record, expected) if each[:2] in racy)
+    if not differences:
+        return None
+    return Symptom(
+        "race", Flaw.RACE, names=tuple(racy[differences[0][:2]]), differences=differences
+    )
+
+
+def difference_from(
+    record: Record, fault_free: Record, mask: Mask, *, has_faults: bool = True
+) -> Symptom | None:
+    """Return how a run ends unlike the fault-free run. If that takes no fault, it is a race."""
+    differences = tuple(mask.compare(record, fault_free))
+    invariant = "final-state" if has_faults else "race"
+    return Symptom(invariant, Flaw.DIFFERENCE, differences=differences) if differences else None
+
+
+def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
+    """Yield a run's symptoms. A failure of a later run is a race, since the first run passed."""
+    for name, violation in record.violations.items():
+        yield evolve(symptom_of(violation), is_race=not is_first and name not in WARNINGS)
+
+
+def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom]:
+    """Yield the images of a run of which Docker or Podman may have a newer build."""
+    if "current-image" not in without:
+        for image, doubt in record.image_doubts.items():
+            yield Symptom("current-image", Flaw.STALE_IMAGE, image, doubt)
+
+
+def unreached_goal(first: Record, steps: int) -> Symptom | None:
+    """Return the signs that the first run never finished its work, if it has any."""
+    goals = tuple(unfinished_work(first, steps))
+    return Symptom("goal", Flaw.UNMET_GOALS, goals=goals) if goals else None
+
+
+def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
+    """Return the resources that the first run's steps led to, but that a passing run lacks."""
+    moments = [moment for moment in first.moments if moment.step <= steps]
+    missed = {work.key.resource for work in real_work(moments) if not work.is_status}
+    missed &= written(first) - written(record)
+    if failures(record) or not missed:
+        return None
+    return Symptom("goal", Flaw.UNCOMPARED_WORK, names=tuple(sorted(missed)))
+
+
+def has_fewer_objects(record: Record, first: Record) -> bool:
+    """Check whether a passing run ended before it made all that the first run's steps did."""
+    made = {work.key for work in real_work(first.moments) if not work.is_status}
+    resources = {key.resource for key in made & first.end.keys()}
+    expected, actual = (
+        Counter(key.resource for key in run.end if key.resource in resources)
+        for run in (first, record)
+    )
+    return bool(expected - actual) and not failures(record)

@@ -1,0 +1,192 @@
+"""Judges a generated scenario's fault-free runs, and their match with direct creation. Pure."""
+
+from collections.abc import Iterable, Sequence
+from enum import Enum, auto
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from attrs import evolve, frozen
+
+from kube_actors.api import Object
+from kube_actors.campaign import Exempted, Exemption
+from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.exemptions import (
+    BOOKKEEPING,
+    BY_DESIGN,
+    NEEDS_SERVER,
+    NOT_REPEATED,
+    OTHER_INPUT,
+    SLOW,
+)
+from kube_actors.operators.judge.goal import (
+    Sign,
+    Unmet,
+    obstacles,
+    outside_calls,
+    unmet_goals,
+    wrote_recently,
+)
+from kube_actors.operators.judge.paths import ORACLE, compare_paths, exempted_paths, has_consumed
+from kube_actors.operators.judge.symptoms import Doubt, Flaw, Ruling, Symptom, symptom_of
+from kube_actors.operators.judge.work import real_work
+from kube_actors.operators.plan import Step
+from kube_actors.operators.record import WARNINGS, Change, Key, Record, is_custom, reactions
+
+_EXEMPTION_OF: Final[dict[Doubt, Exemption]] = {
+    Doubt.NOT_RETRIED: BOOKKEEPING,
+    Doubt.IGNORES_UPDATES: BY_DESIGN,
+}
+"""The other doubts are about a missing server."""
+
+
+class Obstacle(Enum):
+    """A reason why a scenario could not be compared with direct creation."""
+
+    OTHER_SPEC = auto()
+    UNSATISFIABLE = auto()
+    NO_WORK = auto()
+
+
+class Unmeasured(NamedTuple):
+    """A scenario that was not compared with direct creation, even at the second attempt."""
+
+    obstacle: Obstacle
+    scenario: str
+
+    @property
+    def exempted(self) -> list[Exempted]:
+        """The exemption for whatever differed, unless there was nothing to compare."""
+        return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
+
+
+def scenario_failures(record: Record) -> list[str]:
+    """Return the invariants that a generated scenario violates, and that are more than warnings."""
+    # A spec may well give the operator nothing to do.
+    idle = "progress" in record.violations and all(line.code != 403 for line in record.lines)
+    harmless = (*WARNINGS, "progress") if idle else WARNINGS
+    return [name for name in record.violations if name not in harmless]
+
+
+def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling:
+    """Judge the first failure of a scenario's run, given the run of the user's ``example``."""
+    symptom = symptom_of(record.violations[scenario_failures(record)[0]])
+    # Without its server the operator cannot finish even the example, so a deletion may wait too.
+    lacks_server = obstacles(example, example_steps) or example.refusals
+    if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):
+        return Ruling(symptom, True, frozenset([symptom.exempted_as(NEEDS_SERVER)]))
+    return Ruling(symptom)
+
+
+def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
+    """Judge a difference from direct creation that a run with a longer wait no longer has."""
+    exempted = frozenset([first.exempted_as(SLOW)])
+    if not (failed := scenario_failures(long_run)):
+        return Ruling(exempted=exempted)
+    symptom = symptom_of(long_run.violations[failed[0]])  # Only this run has shown it.
+    return Ruling(symptom, True, exempted | {symptom.exempted_as(NOT_REPEATED)})
+
+
+def doubted(symptom: Symptom, doubt: Doubt, servers: Iterable[str] = ()) -> Ruling:
+    """Turn a finding into a warning."""
+    exempted = frozenset([symptom.exempted_as(_EXEMPTION_OF.get(doubt, NEEDS_SERVER))])
+    return Ruling(evolve(symptom, doubt=doubt, names=tuple(sorted(servers))), True, exempted)
+
+
+def is_offline(example: Record, steps: int) -> bool:
+    """Check whether the operator cannot finish even the user's example, for lack of a server."""
+    return bool(obstacles(example, steps) and outside_calls(example))
+
+
+def has_reacted(record: Record, steps: Sequence[Step], creation_step: int, mask: Mask) -> bool:
+    """Check whether the operator changed anything but the user's objects after their creation."""
+    user_objects = final_specs(record, steps)
+    moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
+    changes = (moment.what for moment in reactions(moments, mask.matters))
+    return any(isinstance(change, Change) and change.key not in user_objects for change in changes)
+
+
+def ignores_updates(reacted: Iterable[bool], count: int) -> bool:
+    """Check whether the operator reacts to at most one of ``count`` updates of different fields.
+
+    Such an operator only creates, or waits for another signal, such as a new value of a label.
+    """
+    return not any(total >= min(2, count / 2) for total in accumulate(reacted))
+
+
+def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | None]:
+    """Return the specs with which the custom objects of the ``steps`` end in a run."""
+    applied = (obj for step in steps for obj in step.applied)
+    names = {(obj["kind"], (obj.get("metadata") or {}).get("name")) for obj in applied}
+    return {
+        key: obj.get("spec")
+        for key, obj in record.end.items()
+        if is_custom(key) and (obj.get("kind"), key.name) in names
+    }
+
+
+@frozen
+class TwoWays:
+    """A run that reached a spec through ``steps``, and a run that created the spec directly."""
+
+    changed: Record
+    steps: Sequence[Step]
+    direct: Record
+    direct_steps: Sequence[Step]
+
+    @property
+    def obstacle(self) -> Obstacle | None:
+        """Why a comparison of the runs would prove nothing, if it would not."""
+        specs = [final_specs(run, self.direct_steps) for run in (self.changed, self.direct)]
+        if specs[0] != specs[1] and specs[0].keys() == specs[1].keys():
+            return Obstacle.OTHER_SPEC  # A webhook or the operator has added or dropped fields.
+        has_work = any(any(real_work(run.moments)) for run in (self.changed, self.direct))
+        return None if has_work else Obstacle.NO_WORK
+
+    def steps_to_same_spec(self) -> list[Step]:
+        """Return steps that create the specs with which ``changed`` ends, and apply them again.
+
+        The second step restores the fields that an operator drops when it adds its finalizer.
+        """
+        specs = final_specs(self.changed, self.direct_steps)
+        by_name = {(self.changed.end[key]["kind"], key.name): spec for key, spec in specs.items()}
+
+        def final(obj: Object) -> Object:
+            spec = by_name.get((obj["kind"], (obj.get("metadata") or {}).get("name", "")))
+            return obj if spec is None else obj | {"spec": spec}
+
+        created = [evolve(step, applied=[*map(final, step.applied)]) for step in self.direct_steps]
+        return [*created, created[-1]]
+
+    def judge(self, mask: Mask) -> Ruling:
+        """Compare the ends of the runs, unless their specs differ."""
+        if self.obstacle is Obstacle.OTHER_SPEC:
+            return Ruling()
+        exempted = frozenset(exempted_paths(self.changed, self.direct, mask))
+        errors, doubtful = compare_paths(self.changed, self.direct, mask)
+        differs = Symptom(ORACLE, Flaw.UPDATE_DIFFERS, differences=(*errors, *doubtful))
+        if errors:
+            return Ruling(differs, False, exempted)
+        if (stuck := self._missed_goal()) and not has_consumed(self.changed, self.direct):
+            return Ruling(Symptom(ORACLE, Flaw.UPDATE_STUCK, goals=(stuck,)), False, exempted)
+        return Ruling(differs if doubtful else None, True, exempted)
+
+    def doubt(self, symptom: Symptom) -> Ruling | None:
+        """Return a warning in place of a confirmed finding, if these runs give reason for that."""
+        if calls := outside_calls(self.changed) - outside_calls(self.direct):
+            has_real_pods = self.changed.images is not None
+            return doubted(
+                symptom, Doubt.NEEDS_SERVER if has_real_pods else Doubt.NEEDS_REAL_PODS, calls
+            )
+        is_handler = any(goal.sign is Sign.FAILING_HANDLER for goal in symptom.goals)
+        if is_handler and not wrote_recently(self.changed, len(self.steps)):
+            return doubted(symptom, Doubt.NOT_RETRIED)
+        return None
+
+    def _missed_goal(self) -> Unmet | None:
+        """Return a goal that the run with updates misses, although direct creation meets all."""
+        also_direct = unmet_goals(self.direct, len(self.direct_steps))
+        if not all(unmet.is_from_log for unmet in also_direct):
+            return None
+        excluded = {Sign.LOGGED_LAST, *(unmet.sign for unmet in also_direct)}
+        goals = unmet_goals(self.changed, len(self.steps))
+        return next((unmet for unmet in goals if unmet.sign not in excluded), None)

@@ -1,0 +1,112 @@
+"""The sentences that say how a search was made, and what it left out. Pure."""
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from glob import escape
+
+from kube_actors.campaign import Limit
+from kube_actors.operators.judge import Cause, Mask, updates
+from kube_actors.operators.record import COUNT, Timing
+
+LISTED_MAX = 4
+NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
+COLLIDED = "runs did not overlap: two instances of the operator collide"
+POINT_NOT_REACHED = "an injection point was not reached: the others were tried"
+NOTHING_ACCEPTED = "no finding is accepted while one prevents the search"
+_OBSTACLES = {
+    updates.Obstacle.OTHER_SPEC: "the operator or a webhook gives direct creation another spec",
+    updates.Obstacle.UNSATISFIABLE: "the operator cannot satisfy the spec even if created directly",
+    updates.Obstacle.NO_WORK: "the operator wrote nothing that could be compared",
+}
+
+
+def abbreviate(items: Sequence[str], separator: str) -> str:
+    """Join the first few items, and count the others."""
+    more = len(items) - LISTED_MAX
+    return separator.join(items[:LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
+
+
+def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
+    """Name the invariants that fail without faults, and those that are off because of that."""
+    note = f"the other runs tolerate what fails without faults ({', '.join(sorted(failed))})"
+    return f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note
+
+
+def stopped_early(limit: Limit) -> str:
+    """Name the limit that ended a search."""
+    return f"stopped early, by {limit.value}"
+
+
+def new_symptom(number: int, cause: Cause) -> str:
+    """Say why a finding fails the test although its id is accepted."""
+    return f"finding {number} is accepted but for a new symptom or fault, {cause.id}"
+
+
+def unseen(accepted_ids: Collection[str]) -> str:
+    """List the accepted findings that a search did not show."""
+    return f"accepted, but not seen in these runs: {', '.join(sorted(accepted_ids))}"
+
+
+def scenarios(total: int, run: Mapping[str, int], rejected: Sequence[str]) -> Iterator[str]:
+    """Count the scenarios that were ``run`` by their kind, and name those that were invalid."""
+    yield f"scenarios: {sum(run.values())} of {total} ({_counts(run)})"
+    if rejected:
+        yield f"skipped, as the API rejects them: {abbreviate(rejected, ', ')}"
+
+
+def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:
+    """Count the injection points of the generated scenarios."""
+    tried = f"their injection points: {runs} of {total} ({_counts(Counter(faults))})"
+    return f"{tried}; {novel} of the rest are unlike any that was tried"
+
+
+def not_measured(
+    unmeasured: Sequence[updates.Unmeasured], comparisons: Mapping[str, int]
+) -> Iterator[str]:
+    """Name the scenarios that could not be compared, and the checks that no scenario made."""
+    for obstacle, reason in _OBSTACLES.items():
+        if names := [each.scenario for each in unmeasured if each.obstacle is obstacle]:
+            yield f"not measured: path-independence in {abbreviate(names, ', ')}: {reason}"
+    if unchecked := [invariant for invariant, count in comparisons.items() if not count]:
+        yield f"not measured: {', '.join(unchecked)}: no scenario got as far as its comparison"
+
+
+def learned_fields(mask: Mask) -> list[str]:
+    """Return the fields that vary without faults, each as a pattern of ``--ignore``."""
+    patterns = set()
+    for field in mask.learned - mask.reported:
+        resource = field.partition(" ")[0]
+        path = COUNT if field.endswith(COUNT) else field[field.find(" .") + 1 :]
+        patterns.add(resource + escape(path.removesuffix("*")) + path[len(path.rstrip("*")) :])
+    return sorted(patterns)
+
+
+def learned(mask: Mask) -> str:
+    """List the ``learned_fields``, and say how to compare such a field anyway."""
+    if not (fields := learned_fields(mask)):
+        return ""
+    override = f"--ignore '!{fields[0]}' compares it"
+    return f"varies without faults, so not compared: {abbreviate(fields, ', ')} ({override})"
+
+
+def unmatched(pattern: str, similar: str) -> str:
+    """Warn of a pattern that ignores nothing; ``similar`` is a pattern that would match, or ""."""
+    advice = f": did you mean {similar!r}?" if similar else ""
+    return f"warning: --ignore {pattern!r} matched nothing in these runs{advice}"
+
+
+def waits(timing: Timing) -> str:
+    """Describe the waits and their reasons in one line."""
+    learned = {
+        "poll period": max(timing.polls_s.values(), default=0),
+        "lease": timing.lease_s,
+        "back-off": timing.backoff_s,
+        "slowest step": max(timing.steps_s, default=0),
+    }
+    reasons = ", ".join(f"{name} {value:.0f} s" for name, value in learned.items() if value >= 1)
+    text = f"waited up to {timing.settle_s:.0f} s to converge"
+    return f"{text}; learned {reasons}" if reasons else text
+
+
+def _counts(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{name} {count}" for name, count in counts.items()) or "none"
