@@ -8,12 +8,14 @@ from anyio._backends import _asyncio
 
 from kube_actors.operators import Command, InjectionPoint, OperatorTest, read_deployment, run_once
 from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.plan import Step
 from kube_actors.operators.record import Record, Timing
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.scenarios.probe import Prober
 from kube_actors.operators.search import checkpoints, confirmation
 from kube_actors.operators.search.exploration import default_jobs
 from tests.operators.deployment.test_pod import EXPECTED, as_process
+from tests.operators.records import data, writing
 from tests.operators.widgets import manifests, widget
 
 
@@ -73,15 +75,14 @@ def test_two_forks_share_a_core(
 
 @pytest.mark.linux("operators as commands")
 def test_violation_in_only_the_long_run_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
-    crashed = Record(0)
+    changed, direct, crashed = (writing(data(size=size)) for size in "122")
     crashed.violate("alive", "it has ended 3 times")
-    prober = Prober(OperatorTest(Command("true")), Record(0), Mask(), Mock())
-    monkeypatch.setattr(
-        prober, "_run", lambda *_, longer=False, **__: crashed if longer else Record(0)
-    )
-    monkeypatch.setattr(prober, "_is_unsatisfiable", lambda *_: False)
-    monkeypatch.setattr(
-        prober, "_compare", lambda _, run, *__: (None if run is crashed else Mock(), None)
-    )
-    probe = prober.probe(Scenario("rollback", [Mock()], [Mock()]))
+    steps = [Step("create"), Step("update")]
+    prober = Prober(OperatorTest(Command("true")), direct, Mask(), Mock())
+
+    def run(given: list[Step], seed: int = 0, longer: bool = False, **_: bool) -> Record:
+        return crashed if longer else changed if given is steps else direct
+
+    monkeypatch.setattr(prober, "_run", run)
+    probe = prober.probe(Scenario("rollback", steps, [Step("direct")]))
     assert (probe.finding, probe.warning and probe.warning.invariant) == (None, "alive")

@@ -23,7 +23,7 @@ TABLE = {
 def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: str) -> None:
     fault, invariant, run = TABLE[name]
     verdict = search(example_test(name, settle_s=10), explore=(run,) if run else ())
-    (finding,) = verdict.warnings if invariant in ("idempotent", "no-leak") else verdict.findings
+    (finding,) = verdict.warnings if invariant == "no-leak" else verdict.findings
     assert (finding.invariant, finding.repeats) == (invariant, True)
     assert ([point.fault for point in finding.faults] or ["none"]) == [fault]
     fixed = example_test(name, fixed=True, schedules=5)

@@ -20,7 +20,7 @@ from kube_actors.campaign import Exempted, Exemption
 from kube_actors.faults import Traced
 from kube_actors.operators import InjectionPoint, Mask, OperatorTest, Scenario
 from kube_actors.operators.deployment.volumes import hash_volumes, read_volumes, summarize
-from kube_actors.operators.judge import Drift, exemptions
+from kube_actors.operators.judge import Drift, Expectations, exemptions
 from kube_actors.operators.judge.goal import lack_of_progress, optional_failures, unfinished_work
 from kube_actors.operators.judge.losses import loss
 from kube_actors.operators.judge.review import exempted_against, exempted_in
@@ -42,7 +42,7 @@ from kube_actors.operators.record import (
     is_plain_name,
     public_values,
 )
-from kube_actors.operators.report import Verdict
+from kube_actors.operators.report import Verdict, judged
 from kube_actors.operators.run.observer import Observer
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.scenarios.probe import Probe, Prober
@@ -142,8 +142,8 @@ def respelled(spec: Any, actual: Any, expected: Any) -> Judged:
 def test_an_instant_of_the_manifests_is_compared_in_any_spelling(
     spelling: str, second: int
 ) -> None:
-    judged = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))
-    assert judged.is_finding == (second == 1)
+    result = respelled(f"2026-01-01T10:00:0{second}Z", spelling.format(1), spelling.format(2))
+    assert result.is_finding == (second == 1)
 
 
 @case_of(exemptions.ISSUED)
@@ -242,7 +242,7 @@ def repeated_entry_in_the_status_or_in_data(bug: bool) -> Judged:
     return compared(appending(1, 1, 3, store=store), appending(1, 3, store=store))
 
 
-@case_of(exemptions.VARIES)
+@case_of(exemptions.REPORTED)
 def ledger_as_after_direct_creation_or_without_its_newest_entry(bug: bool) -> Judged:
     def charging(*sizes: int) -> Record:
         return appending(*sizes, store=status)
@@ -488,6 +488,7 @@ def two_exits_or_a_crash_loop(bug: bool) -> Judged:
             await supervisor.run()
 
     kube_actors.run(supervise)
+    record = judged(record, Expectations.of(a_test()))
     return Judged("alive" in record.violations, exempted_in(record, Mask()))
 
 

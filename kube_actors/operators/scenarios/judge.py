@@ -33,7 +33,6 @@ class Judge:
             verdict.comparisons[probe.measured] = verdict.comparisons.get(probe.measured, 0) + 1
         if probe.obstacle:
             verdict.unmeasured.append(updates.Unmeasured(probe.obstacle, name))
-            verdict.exempted.update(verdict.unmeasured[-1].exempted)
         if probe.record:
             verdict.doubt_images(probe.record)
         if probe.finding:

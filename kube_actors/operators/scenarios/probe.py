@@ -91,11 +91,13 @@ class Prober:
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
-        """Run a scenario, and confirm a violation; in real time, unless its cause is ``known``."""
-        self._known = known if self._test.operator.real_time else ()
+        """Run a scenario, and confirm a violation. Causes that are ``known`` save costly runs."""
+        self._known = known
         self._exempted = set()
         try:
             probe = self._probe(scenario)
+            if probe.obstacle:
+                self._exempted.update(updates.Unmeasured(probe.obstacle, scenario.name).exempted)
             return evolve(probe, exempted=frozenset(self._exempted), matched_patterns=self._matched)
         except StepRejected:
             if scenario.name == OWN:
@@ -180,7 +182,7 @@ class Prober:
         """True if an hour passes quickly, and no costly run has shown that it changes nothing."""
         operator = self._test.operator
         is_known = any(finding.invariant == DRIFT for finding in self._known)
-        return not operator.real_time or (getattr(operator, "skips_idle", False) and not is_known)
+        return getattr(operator, "skips_idle", not operator.real_time) and not is_known
 
     def _wait_and_restart(self, scenario: Scenario, wait_s: float, stride_s: float = 0) -> Record:
         wait = Step(f"wait {wait_s:.0f}s", wait_s=wait_s, unsatisfiable=True, stride_s=stride_s)
@@ -251,9 +253,12 @@ class Prober:
         return ruling
 
     def _is_known(self, scenario: Scenario, ruling: Ruling, ways: updates.TwoWays) -> bool:
-        finding = self._ruled(Probe(scenario), ruling, ways.changed, ways.direct).finding
-        located = finding and evolve(finding, scenario=scenario.name)
-        return located is not None and index_of_cause(self._known, located) is not None
+        if not (self._test.operator.real_time and ruling.symptom):
+            return False
+        found = diagnose(
+            ruling.symptom, ways.changed, reference=ways.direct, scenario=scenario.name
+        )
+        return index_of_cause(self._known, found) is not None
 
     def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
         """Repeat the run with updates, and if the difference stays, direct creation too."""

@@ -5,10 +5,8 @@ import json
 import pytest
 from attrs import evolve
 
-from kube_actors.campaign import Exempted
 from kube_actors.faults import Traced
 from kube_actors.operators import Diagnosis, Difference, Key, Mask, Moment, Record, Remark, Verdict
-from kube_actors.operators.judge.exemptions import VARIES
 from kube_actors.operators.judge.failures import add_finding
 from kube_actors.operators.plan.injection_points import parse_point
 from kube_actors.operators.record import (
@@ -19,7 +17,8 @@ from kube_actors.operators.record import (
     last_error,
     split_log,
 )
-from kube_actors.operators.report.wording import ONLY_THIS_SCHEDULE
+
+ONLY_THIS_SCHEDULE = "; another fault-free schedule passed, so this is a race"
 
 
 def traceback(line, exception="KeyError: 'colour'"):
@@ -180,6 +179,6 @@ def test_a_failed_probe_for_definitions_is_not_quoted_as_the_last_error() -> Non
 def test_a_field_that_depends_on_the_path_is_not_said_to_vary() -> None:
     finding = evolve(failed("conflict", "secrets", ""), invariant="path-independence")
     key, path, *_ = finding.differences[0]
-    verdict = Verdict(Record(0), Mask().hide([(key, path), (key, ".token")]), findings=[finding])
-    verdict.exempted.add(Exempted(VARIES, f"{key} {path}"))
+    mask = Mask().hide([(key, path), (key, ".token")]).with_reported([(key, path)])
+    verdict = Verdict(Record(0), mask, findings=[finding])
     assert [each.subject for each in verdict.exemptions] == ["secrets n/a .token"]

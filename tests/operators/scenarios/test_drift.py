@@ -1,6 +1,7 @@
 """An object of the operator that is deleted or edited must be repaired, and without a restart."""
 
 import asyncio
+import math
 from itertools import count
 from typing import Any
 
@@ -18,13 +19,21 @@ from tests.operators.records import CONFIG, data, status, writing
 from tests.operators.scenarios.test_ordering import change_scenario
 from tests.operators.widgets import CRD, widget
 
+POLLS_PER_RESYNC = {"late": 30, "at a resync": 80}
+
+
+@pytest.fixture(autouse=True)
+def short_resync(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Shorten the hour, since this operator polls all the time."""
+    monkeypatch.setattr("kube_actors.operators.scenarios.probe._RESYNC_S", 130)
+
 
 def search_drift(repairs: str, **options: Any) -> Verdict:
     async def main() -> None:
         done: set[str] = set()
         async with connect() as client:
             for poll in count():
-                if repairs == "at once" or (repairs == "late" and poll % 30 == 0):
+                if repairs == "at once" or poll % POLLS_PER_RESYNC.get(repairs, math.inf) == 0:
                     done.clear()
                 for item in (await client.list("widgets", "default"))["items"]:
                     metadata = item["metadata"]
@@ -55,12 +64,14 @@ def test_an_object_that_only_a_restart_repairs_is_a_finding() -> None:
     verdict = search_drift("at a restart")
     (finding,) = verdict.findings
     assert (finding.invariant, finding.scenario) == ("drift", "drift-delete:configmaps")
-    assert finding.text.endswith("configmaps default/one stays deleted")
+    assert finding.text.endswith("configmaps default/one stays deleted for 130 s")
     assert [run.scenario for run in finding.also] == ["drift-edit:configmaps"]
     assert (verdict.warnings, verdict.runs, exemptions(verdict)) == ([], 0, set())
 
 
-@pytest.mark.parametrize(("repairs", "exempted"), [("at once", set()), ("late", {"slow"})])
+@pytest.mark.parametrize(
+    ("repairs", "exempted"), [("at once", set()), ("late", {"slow"}), ("at a resync", {"slow"})]
+)
 def test_an_operator_that_repairs_its_objects_passes(repairs: str, exempted: set[str]) -> None:
     verdict = search_drift(repairs, with_faults=False)
     assert (verdict.passed, verdict.warnings, exemptions(verdict)) == (True, [], exempted)

@@ -1,0 +1,70 @@
+"""Runs of public operators are judged again from their records, without a cluster.
+
+``saved/`` has runs of the operators in ``docs/public-software.md``: kopf's example 02, those of
+flugel-it and Sainadh086, and synator. The expected ids are those of release ed526687.
+"""
+
+import gzip
+import json
+from pathlib import Path
+
+import pytest
+from attrs import evolve
+
+from kube_actors.operators import Mask
+from kube_actors.operators.judge import Expectations, has_done_main_job, schedules
+from kube_actors.operators.plan import parse_point
+from kube_actors.operators.report import diagnose, judged
+from kube_actors.operators.run_cache.encoding import decode
+
+SAVED = Path(__file__).with_name("saved")
+
+
+def load(name):
+    saved = json.loads(
+        gzip.decompress((SAVED / f"{name}.json.gz").read_bytes()), object_hook=decode
+    )
+    assert not saved["first"].violations
+    return saved
+
+
+def expectations_of(saved):
+    mask = Mask().learn(saved["first"], saved["second"])
+    return Expectations(saved["second"], mask, saved["steps"])
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "released_id"),
+    [
+        ("kopf-children", "kopf-example-1-*: there are 2, not 1", "final-state-959c6c7c"),
+        ("immortal-containers", "immortalpod: there are 0, not 1", "final-state-05682b85"),
+    ],
+)
+def test_a_run_with_a_fault_gives_its_finding(name, text, released_id):
+    saved = load(name)
+    ((symptom, _),) = expectations_of(saved).symptoms(saved["faulty"])
+    finding = diagnose(symptom, saved["faulty"], faults=(parse_point(saved["fault"]),))
+    assert finding.text.endswith(text)
+    assert finding.id == released_id
+
+
+@pytest.mark.parametrize("name", ["kopf-children", "immortal-containers"])
+def test_a_fault_free_run_passes_and_has_done_its_job(name):
+    saved = load(name)
+    assert not judged(saved["first"], Expectations(None, Mask(), saved["steps"])).violations
+    assert not judged(saved["second"], expectations_of(saved)).violations
+    assert has_done_main_job(saved["second"], saved["steps"])
+
+
+@pytest.mark.parametrize(
+    ("name", "released_id"),
+    [("synator", "no-leak-8e5cd7f9"), ("kube-operator", "progress-52ad73f3")],
+)
+def test_a_bug_without_faults_shows_unless_its_invariant_is_off(name, released_id):
+    saved = load(name)
+    expectations = Expectations(None, Mask(), saved["steps"])
+    first = judged(saved["first"], expectations)
+    (symptom,) = schedules.fault_free_symptoms(first, is_first=True)
+    assert diagnose(symptom, first).id == released_id
+    relaxed = evolve(expectations, without=frozenset([symptom.invariant]))
+    assert not judged(saved["first"], relaxed).violations
