@@ -4,8 +4,8 @@
 in pure functions; ``pods`` executes them on a real or simulated runtime from ``runtimes``.
 Containers outlive the kubelet and are adopted by the next one.
 
-The top-level modules cover Node registration, addresses, pods' DNS settings, eviction, shutdown and
-path confinement.
+The top-level modules cover Node registration, addresses, pods' DNS settings, eviction, shutdown,
+path confinement, and a pod without a node.
 """
 
 from typing import TYPE_CHECKING
@@ -22,8 +22,15 @@ from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_th
 
 if TYPE_CHECKING:
     from kube_actors.node.runtimes import ProcessRuntime
+    from kube_actors.node.standalone_pod import StandalonePod, find_image
 else:
-    __getattr__, __dir__ = lazy_exports(__name__, {"kube_actors.node.runtimes": ["ProcessRuntime"]})
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "kube_actors.node.runtimes": ["ProcessRuntime"],
+            "kube_actors.node.standalone_pod": ["StandalonePod", "find_image"],
+        },
+    )
 
 __all__ = [
     "BUILTIN_IMAGES",
@@ -41,7 +48,9 @@ __all__ = [
     "Script",
     "SimulatedRuntime",
     "Stage",
+    "StandalonePod",
     "Threshold",
+    "find_image",
     "hostname_of",
     "names_of",
     "read_soft_thresholds",

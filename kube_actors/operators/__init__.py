@@ -44,7 +44,7 @@ from kube_actors.operators.report import (
     write_report,
 )
 from kube_actors.operators.run_cache import default_cache
-from kube_actors.operators.runners import Command, Program
+from kube_actors.operators.runners import Command, OperatorImage, Program
 from kube_actors.operators.scenario_recorder import Recording, record_scenario
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
 from kube_actors.operators.search import (
@@ -82,6 +82,7 @@ __all__ = [
     "Diagnosis",
     "InjectionPoint",
     "OperatorBroken",
+    "OperatorImage",
     "Program",
     "Record",
     "OperatorTest",

@@ -55,7 +55,7 @@ class OperatorSearch:
         """Search for an operator's bugs by injecting faults.
 
         Args:
-            operator: A command line, a ``Command`` or a ``Program``.
+            operator: A command line, a ``Command``, a ``Program`` or an ``OperatorImage``.
             seeds: The seeds to run, or how many.
             explore: Also try every fault at every injection point.
             **options: Arguments of ``OperatorTest`` and of ``search``; with an ``example``, of

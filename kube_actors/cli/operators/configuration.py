@@ -17,6 +17,7 @@ from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.once import RESULTS, once
 from kube_actors.cli.operators.runner import make_runner
+from kube_actors.cli.operators.stand_ins import fetch_images_of
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sections import SectionedCommand
@@ -37,6 +38,7 @@ _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
 _RUNS = ("seed", "seeds", "runs", "point")
 _OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "runtime", "quiet_s", "settle_s")
+_PROGRAMS = ("python", "operator", "operator-image")
 _AS_TYPED = ("env", "set", _ARGUMENTS)
 _TO_COMPLETE = (
     "example: FILE         # a custom resource that the operator acts on",
@@ -45,6 +47,9 @@ _TO_COMPLETE = (
     "env: {NAME: VALUE}    # its variables",
     "runtime: oci          # real images for the pods that it calls",
     "stand-ins: FILE       # the servers that it calls; --save-stand-ins FILE drafts this",
+)
+_SIMULATED = (
+    "an image is missing, so all pods but the operator's are simulated, as without --runtime"
 )
 _MERGED = ("env", "set", "values", "setup", "copy", "certificate", "ignore")
 configuration_options = together(
@@ -78,7 +83,7 @@ class ConfiguredCommand(SectionedCommand):
         if "list" in given:
             return self._run(ctx)
         path = given.get("config")
-        if not path and given.keys().isdisjoint(("python", "operator", "discover")):
+        if not path and given.keys().isdisjoint((*_PROGRAMS, "discover")):
             path = DEFAULT_FILE if DEFAULT_FILE.exists() else None
         if "save-config" in given and DEFAULT_FILE.exists() and path != DEFAULT_FILE:
             ctx.fail(f"--save-config would replace {DEFAULT_FILE}: remove it first")
@@ -88,7 +93,9 @@ class ConfiguredCommand(SectionedCommand):
         if path:
             echo(f"options from {path}", err=True)
             ctx = self._with(ctx, _read_file(ctx, path))
-        if "discover" in given or _given(ctx).keys().isdisjoint(("python", "operator")):
+        # A trial names a CRD that an image lacks. The replay of a run needs no trial.
+        tries_image = "operator-image" in given and given.keys().isdisjoint(_ONE_RUN)
+        if "discover" in given or tries_image or _given(ctx).keys().isdisjoint(_PROGRAMS):
             return self._discover(ctx)
         return self._finish(ctx)
 
@@ -121,7 +128,7 @@ class ConfiguredCommand(SectionedCommand):
 
     def _trial_test(self, ctx: click.Context, choices: "Sequence[Choice]") -> "OperatorTest":
         """Return the operator and the cluster of a candidate. Raises ValueError."""
-        from kube_actors.operators import OperatorTest
+        from kube_actors.operators import OperatorImage, OperatorTest
 
         try:
             options = dict(self._with(ctx, [choice[:2] for choice in choices]).params)
@@ -131,7 +138,12 @@ class ConfiguredCommand(SectionedCommand):
             raise ValueError(error.message) from None
         cluster = {name: options[name] for name in _OF_TRIALS if options[name] not in (None, ())}
         # With a step, the installation's own custom objects are a part of the set-up.
-        return OperatorTest(runner, deployment=deployment, steps=["wait 1s"], **cluster)
+        make = partial(OperatorTest, runner, deployment=deployment, steps=["wait 1s"])
+        test = make(**cluster)
+        if isinstance(runner, OperatorImage) and test.runtime and not _has_real_setup(test):
+            # An input is not passed over for an image that the user lacks.
+            return make(**cluster | {"runtime": None})
+        return test
 
     def _finish(self, ctx: click.Context) -> Any:
         given, settings = _given(ctx), list(_settings(ctx))
@@ -145,8 +157,8 @@ class ConfiguredCommand(SectionedCommand):
 
     def _with(self, ctx: click.Context, settings: Sequence[Setting]) -> click.Context:
         taken = _given(ctx).keys() - set(_MERGED)
-        if taken & {"python", "operator"}:
-            taken |= {"python", "operator"}
+        if taken.intersection(_PROGRAMS):
+            taken.update(_PROGRAMS)
         added = [setting for setting in settings if setting[0] not in taken]
         words = _words(ctx, added, ctx.meta[_key(ctx)])
         completed = self.make_context(ctx.info_name, words, ctx.parent)
@@ -157,7 +169,35 @@ class ConfiguredCommand(SectionedCommand):
         for name in ("config", "discover", "save_config", "dry_run"):
             del ctx.params[name]
             ctx.set_parameter_source(name, ParameterSource.DEFAULT)
-        return super().invoke(ctx)
+        options = dict(ctx.params)
+        try:
+            return super().invoke(ctx)
+        except click.UsageError as error:
+            if not (options["operator_image"] and _lacks_image(error)):
+                raise
+            echo(f"warning: {error.message}", f"warning: {_SIMULATED}", err=True)
+        ctx.params = options | {"runtime": None}
+        ctx.set_parameter_source("runtime", ParameterSource.DEFAULT)
+        try:
+            return super().invoke(ctx)
+        finally:
+            echo(f"note: {_SIMULATED}", err=True)
+
+
+def _lacks_image(error: click.UsageError) -> bool:
+    """Check whether a test has ended because the image of another pod cannot be had."""
+    from kube_actors.operators.plan import ImageUnusable
+
+    return isinstance(error.__context__, ImageUnusable) and "cannot be had" in error.message
+
+
+def _has_real_setup(test: "OperatorTest") -> bool:
+    """Check whether the set-up has pods, which an operator may need to start, and their images."""
+    try:
+        fetch_images_of(test)
+    except ValueError:
+        return False
+    return bool(test.image_policy.fetched)
 
 
 def _key(ctx: click.Context) -> str:

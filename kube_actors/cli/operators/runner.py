@@ -11,6 +11,7 @@ from kube_actors.cli.output import echo
 from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
+    from kube_actors.api import Object
     from kube_actors.operators import Command, Program
 
 
@@ -43,10 +44,33 @@ def _build(command: str, sandbox: bool) -> str:
     return ""
 
 
+def _find_image(container: "Object") -> str:
+    """Fetch the image of one of the operator's containers, and return its ID."""
+    name = container.get("image") or ""
+    found = once(_fetch, name, container.get("imagePullPolicy"))
+    if isinstance(found, ValueError):
+        raise found
+    return found
+
+
+def _fetch(name: str, policy: str | None) -> str | ValueError:
+    from kube_actors.cli.pod_programs import fetch_images
+
+    container = {"name": "operator", "image": name, "imagePullPolicy": policy}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {}, "spec": {"containers": [container]}}
+    try:
+        fetched = dict(fetch_images([pod], {}).fetched)
+    except ValueError as error:
+        return error
+    return fetched.get(name) or ValueError(
+        f"{name!r} is not the name of an image: set it with --set"
+    )
+
+
 def make_runner(
     operator: str | None, python: str | None, pace: float, options: dict[str, Any]
 ) -> "Command | Program":
-    """Describe how to start the operator under test: as a command or as a Python program.
+    """Describe how to start the operator under test: as a command, a Python program or an image.
 
     It is built if ``--build`` says how. The options used are removed from ``options``. Raises
     UsageError or ValueError.
@@ -67,7 +91,9 @@ def make_runner(
     sandbox = bool(options.pop("sandbox"))
     if (build := options.pop("build")) and (failure := once(_build, build, sandbox)):
         raise click.UsageError(failure)
-    map_user_ids([options["runtime"]])  # After the build, which may need the user's own Podman.
+    is_image = options.pop("operator_image")
+    # After the build, which may need the user's own Podman.
+    map_user_ids([options["runtime"], "oci" if is_image else None])
     if python:
         return operators.Program(
             python,
@@ -81,6 +107,12 @@ def make_runner(
     for flag, value in (("--interpreter", interpreter), ("--workdir", workdir)):
         if value:
             raise click.UsageError(f"{flag} needs --python")
+    if is_image:
+        image = operators.OperatorImage(
+            env=env or None, args=arguments, pace=pace, skip_idle=skip_idle, copies=copies or None
+        )
+        image.find_image = _find_image
+        return image
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
     return operators.Command(
         line or "", env, pace, skip_idle=skip_idle, copies=copies or None, sandbox=sandbox

@@ -30,7 +30,8 @@ _SEEDS = 20
 @click.command(
     cls=RecordingCommand,
     sections={
-        "Usual options": "--python --operator --from --example --setup --explore --time --report",
+        "Usual options": "--python --operator --operator-image --from --example --setup --explore "
+        "--time --report",
         "Finding and saving the options": "--discover --dry-run --save-config --config",
         "Running the operator": "--build --env --copy --interpreter --workdir --sandbox --account",
         "Installing it, with --from": "--values --set --namespace --deployment --certificate "
@@ -55,6 +56,12 @@ _SEEDS = 20
     metavar="PROGRAM",
     help="Run this Python operator on virtual time: a file, -m MODULE, a console script, or a "
     "quoted command line.",
+)
+@click.option(
+    "--operator-image",
+    is_flag=True,
+    help="Run the operator's own image, as --from deploys it [default with --runtime, if there is "
+    "no source].",
 )
 @click.option(
     "--interpreter",
@@ -177,6 +184,7 @@ def test(
     \b
     Examples:
       kube-actors test    # in an operator's repository
+      kube-actors test --from chart/ --runtime oci --example sample.yaml
       kube-actors test --python main.py --setup setup.yaml --explore
 
     ARGUMENTS, after --, are passed to the operator.
@@ -192,7 +200,9 @@ def test(
         return
     pace, shown = said.pop("pace"), SearchOutput(click.get_current_context(), campaign.deadline_s)
     said |= {"faults": campaign.faults, "jobs": campaign.jobs}
-    if (operator is None) == (python is None) or (python and pace != 1):
+    if (is_image := said["operator_image"]) and (operator, python) != (None, None):
+        raise click.UsageError("--operator-image replaces --operator and --python: give only one")
+    if not is_image and ((operator is None) == (python is None) or (python and pace != 1)):
         raise click.UsageError(
             "give either --operator COMMAND, perhaps with --pace, or --python FILE"
         )

@@ -51,13 +51,16 @@ def fetch_images_of(test: "OperatorTest") -> None:
     """Fetch the real images that the test's manifests name. Raises ValueError."""
     if test.runtime:
         from kube_actors.cli.pod_programs import fetch_images
-        from kube_actors.operators.plan import starting_objects
+        from kube_actors.operators.plan import ImageUnusable, starting_objects
 
         show_progress("", err=True)
         objects = starting_objects(
             obj for step in (test.setup, *test.steps) for obj in step.applied
         )
-        test.image_policy = fetch_images(objects, test.images)
+        try:
+            test.image_policy = fetch_images(objects, test.images)
+        except ValueError as error:
+            raise ImageUnusable(str(error)) from None
 
 
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:

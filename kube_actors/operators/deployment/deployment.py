@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from kube_actors.api import BUILTIN, Kind, Object
 from kube_actors.api.schema import validate_structure
@@ -47,6 +47,8 @@ class Deployment:
         no_args: Whether the container's arguments are kept from the operator.
         host_network: Whether a ``Command`` shares this machine's network.
         origin: The arguments of ``read_deployment`` that made it.
+        whole_pod: ``pod`` with all its containers, of which the operator's is the first.
+        program_notes: The ``notes`` that do not apply to the operator's own image.
     """
 
     objects: Sequence[Object] = field(repr=False)
@@ -57,6 +59,21 @@ class Deployment:
     no_args: bool = False
     host_network: bool = False
     origin: dict[str, Any] = field(factory=dict, repr=False)
+    whole_pod: Object | None = field(default=None, repr=False)
+    program_notes: Sequence[str] = ()
+
+    def for_image(self) -> "Deployment":
+        """Return the installation for an ``OperatorImage``. Raises ValueError without a pod."""
+        if not self.whole_pod or self.host_network:
+            lack = "leave out --host-network" if self.pod else "the manifests have no Deployment"
+            raise ValueError(lack)
+        pod = deepcopy(self.whole_pod)
+        if self.no_args:
+            pod["spec"]["containers"][0].pop("args", None)
+        notes = [note for note in self.notes if note not in self.program_notes]
+        # An image finds its certificates where its manifests mount them, so none is guessed.
+        files = {path: self.files[path] for path in self.origin.get("certificates", ())}
+        return evolve(self, pod=pod, notes=notes, files=files)
 
     @property
     def account(self) -> str:
@@ -125,10 +142,12 @@ def read_deployment(
     notes += [*filled, *unknown_fields]
     if workload is None:
         notes.append("the manifests have no Deployment, so the operator has all permissions")
-        pod = None
+        pod, whole_pod, program_notes = None, None, list[str]()
         mounted = make_certificates([]).files(certificates) if certificates else {}
     else:
-        pod = _operator_pod(workload, container_name, notes)
+        whole_pod = _operator_pod(workload, container_name)
+        pod, program_notes = _without_other_containers(whole_pod)
+        notes += program_notes
         workload["spec"]["replicas"] = 0
         templates = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
         if note := drop_foreign_webhooks(objects, pod, templates):
@@ -136,7 +155,8 @@ def read_deployment(
         secrets, mounted = _provide_certificates(rendered, pod, certificates)
         objects += [*secrets, *_companions(pod, objects)]
     installed = with_namespaces(in_install_order(objects), [namespace])
-    return Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
+    found = Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
+    return evolve(found, whole_pod=whole_pod, program_notes=program_notes)
 
 
 def with_namespaces(objects: Sequence[Object], more: Sequence[str | None] = ()) -> list[Object]:
@@ -270,8 +290,8 @@ def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object
     return installable, [f"not installed, as nothing here serves them: {', '.join(skipped)}"]
 
 
-def _operator_pod(workload: Object, container_name: str, notes: list[str]) -> Object:
-    """Build the workload's pod with only the operator's container, and note the others."""
+def _operator_pod(workload: Object, container_name: str) -> Object:
+    """Build the workload's pod, with the operator's container first."""
     spec = deepcopy(_pod_spec(workload))
     containers = {
         container.get("name", ""): container for container in spec.get("containers") or ()
@@ -286,18 +306,22 @@ def _operator_pod(workload: Object, container_name: str, notes: list[str]) -> Ob
         raise ValueError(
             f"{_describe(workload)} has no container {chosen!r}: {', '.join(containers)}"
         )
-    others = [
-        *(container.get("name", "") for container in spec.pop("initContainers", None) or ()),
-        *containers,
-    ]
-    if others := [name for name in others if name != chosen]:
-        notes.append(f"the operator is container {chosen}; not run: {', '.join(others)}")
-    notes += move_shared_tmp(containers[chosen], list(containers.values()))
-    spec |= {"containers": [containers[chosen]], "serviceAccountName": _account(spec)}
+    ordered = [containers.pop(chosen), *containers.values()]
+    spec |= {"containers": ordered, "serviceAccountName": _account(spec)}
     name = workload["metadata"].get("name", "")
     namespace = workload["metadata"]["namespace"]
     metadata |= {"name": f"{name}-test", "namespace": namespace}
     return _object("Pod", **metadata) | {"spec": spec}
+
+
+def _without_other_containers(whole_pod: Object) -> tuple[Object, list[str]]:
+    """Return the pod for which a local program stands in, and notes on what it lacks."""
+    spec = (pod := deepcopy(whole_pod))["spec"]
+    own, *sidecars = spec["containers"]
+    others = [each.get("name", "") for each in (*(spec.pop("initContainers", ()) or ()), *sidecars)]
+    note = f"the operator is container {own.get('name', '')}; not run: {', '.join(others)}"
+    spec["containers"] = [own]
+    return pod, [*[note] * bool(others), *move_shared_tmp(own, sidecars)]
 
 
 def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:

@@ -10,9 +10,9 @@ import anyio
 from attrs import evolve
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, containers_of
 from kube_actors.apiserver.webhooks import Hook, Route
-from kube_actors.node import DEFAULT_CAPACITY
+from kube_actors.node import DEFAULT_CAPACITY, StandalonePod
 from kube_actors.node import volumes as volume_sources
 from kube_actors.node.env import MissingReference, Sources, environment, expand_all, references
 from kube_actors.operators.deployment.arguments import program_arguments
@@ -25,7 +25,14 @@ from kube_actors.operators.deployment.volumes import (
     writable_mounts,
 )
 from kube_actors.operators.deployment.webhooks import selects
-from kube_actors.operators.runners import Command, Operator, OperatorInstance, Resumable, Stage
+from kube_actors.operators.runners import (
+    Command,
+    Operator,
+    OperatorImage,
+    OperatorInstance,
+    Resumable,
+    Stage,
+)
 from kube_actors.simulation.files import PLACEHOLDER
 
 _LOOPBACK = "127.0.0.1"
@@ -70,13 +77,14 @@ class Pod:
         if not pod:
             self._stage = evolve(self._stage, files=deployment.files)
             return
-        for path in unseen_mounts(pod, is_process=self._is_process):
+        is_image = isinstance(self._operator, OperatorImage)
+        for path in () if is_image else unseen_mounts(pod, is_process=self._is_process):
             self._stage.note(
                 f"files in its volume at {path} are not compared, as this machine has that "
                 "directory: mount the volume elsewhere"
             )
         metadata = pod["metadata"]
-        (container,) = pod["spec"]["containers"]
+        container = pod["spec"]["containers"][0]
         nodes = (await self._client.list("nodes"))["items"]
         node = nodes[0]["metadata"]["name"] if nodes else ""
         stored = await self._get("Pod", metadata["name"])
@@ -89,10 +97,14 @@ class Pod:
         services = (await self._client.list("services", metadata["namespace"]))["items"]
         # The runner sets the variables that lead to the API server.
         linked = tuple(svc for svc in services if svc["metadata"]["name"] != "kubernetes")
+        self._services = linked
+        if isinstance(self._operator, OperatorImage):
+            containers = StandalonePod(pod, self._operator.image_ids, self._stage.token)
+            self._stage = evolve(self._stage, pod=containers)
         try:
-            sources = evolve(await self._sources(pod), services=linked)
+            sources = await self._sources(pod)
             env = {"HOSTNAME": metadata["name"], **environment(pod, container, sources)}
-            self._files = {**deployment.files, **volume_files(pod, sources)}
+            self._files = {**deployment.files, **self._resolve_volumes(pod, sources)}
         except MissingReference as error:
             raise ValueError(
                 f"the operator's pod cannot start: {error}; add it with --setup"
@@ -110,12 +122,23 @@ class Pod:
         env = {name: value for name, value in env.items() if name not in excluded}
         own = (svc for svc in linked if selects(svc, pod))
         ports = [port["targetPort"] for svc in own for port in svc["spec"].get("ports") or ()]
-        uses_443 = 443 in ports or bool(re.search(r"\b443\b", str(container)))
+        uses_443 = 443 in ports or bool(re.search(r"\b443\b", str(pod["spec"]["containers"])))
         self._stage = evolve(
             self._stage, env=env, args=args, files=self._files, uses_port_443=uses_443
         )
         if any(map(volume_sources.references, pod["spec"].get("volumes") or ())):
             self._stage.tasks.start_soon(self._sync_volumes, pod)
+
+    def _resolve_volumes(self, pod: Object, sources: Sources) -> dict[str, bytes]:
+        """Return the volumes' files for a local program; an image's pod keeps them itself."""
+        if self._stage.pod:
+            self._stage.pod.resolve(sources)
+        return {} if self._stage.pod else volume_files(pod, sources)
+
+    @property
+    def _written_root(self) -> Path:
+        directory, containers = self._stage.directory, self._stage.pod
+        return containers.written_root(directory) if containers else directory / "mounts"
 
     async def _report_running(self, pod: Object, address: str) -> None:
         """Give the operator's pod the status that no kubelet does, since no node may start it."""
@@ -139,7 +162,7 @@ class Pod:
         is_cut = False
         while True:
             await anyio.sleep(period_s)
-            files = read_volumes(self._stage.directory / "mounts", self.writable)
+            files = read_volumes(self._written_root, self.writable)
             if len(files) == FILES_MAX and not is_cut:
                 is_cut = True
                 self._stage.note(f"only the first {FILES_MAX:,} files in its volumes are compared")
@@ -147,7 +170,7 @@ class Pod:
 
     def file_hashes(self) -> dict[str, str]:
         """Hash all files that the operator has written, also those that are not compared."""
-        hashes = hash_volumes(self._stage.directory / "mounts", self.writable)
+        hashes = hash_volumes(self._written_root, self.writable)
         return {path: digest for path, digest in hashes.items() if path not in self._files}
 
     def life(self) -> OperatorInstance:
@@ -177,7 +200,9 @@ class Pod:
 
     async def _sources(self, pod: Object) -> Sources:
         """Fetch the ConfigMaps and Secrets that the pod refers to, leaving out missing ones."""
-        needed = references(pod["spec"]["containers"][0])
+        needed = [
+            each for container in containers_of(pod["spec"]) for each in references(container)
+        ]
         for volume in pod["spec"].get("volumes") or ():
             needed += volume_sources.references(volume)
         fetched = {
@@ -185,7 +210,7 @@ class Pod:
         }
         objects = {reference: obj for reference, obj in fetched.items() if obj}
         address = self._stage.real_network.address if self._stage.real_network else _LOOPBACK
-        return Sources(objects, (), DEFAULT_CAPACITY, address, address)
+        return Sources(objects, self._services, DEFAULT_CAPACITY, address, address)
 
     async def _sync_volumes(self, pod: Object) -> None:
         """Follow Secrets and ConfigMaps: an operator may fill the Secret that it mounts."""
@@ -194,12 +219,14 @@ class Pod:
             await anyio.sleep(_SYNC_S if self._is_process else _SYNC_VIRTUAL_S)
             outdated = next_change("secrets", "configmaps") if next_change else None
             try:
-                files = volume_files(pod, await self._sources(pod))
+                files = self._resolve_volumes(pod, await self._sources(pod))
             except (MissingReference, StatusError, ActorError):
                 continue
             changed = {path: data for path, data in files.items() if self._files.get(path) != data}
             self._files.update(changed)
             self._stage.write_files(changed)
+            if self._stage.pod:
+                self._stage.pod.write_volumes(self._stage.directory)
             if outdated:
                 await outdated.wait()
 
@@ -224,7 +251,9 @@ def target_port(pod: Object, service: Object, port: int) -> int | None:
     if not selects(service, pod):
         return None
     spec = service["spec"]
-    ports = pod["spec"]["containers"][0].get("ports") or ()
+    ports = (
+        each for container in containers_of(pod["spec"]) for each in container.get("ports") or ()
+    )
     ports_by_name = {port.get("name"): port.get("containerPort") for port in ports}
     target = next(
         (entry["targetPort"] for entry in spec.get("ports") or () if entry["port"] == port), None

@@ -38,6 +38,7 @@ _ANTI_AFFINITY = re.compile(r"[pP]odAntiAffinity|pod_anti_affinity")
 _LISTS, _NAMES = ("from", "values", "set"), ("namespace", "deployment")
 _NEED_INSTALLATION = {"values", "set", *_NAMES, "no-args", "host-network"}
 _SANDBOX = Choice("sandbox", True, "it is a guess; --no-sandbox lets it reach this machine")
+_IMAGE = Choice("operator-image", True, "there is no source to run")
 
 
 @frozen
@@ -59,9 +60,14 @@ class Candidate:
         """True if its installation has a role or a binding."""
         return self.deployment is not None and has_roles(self.deployment)
 
+    @property
+    def is_image(self) -> bool:
+        """True if it runs the operator's own image."""
+        return _IMAGE in self.program
+
     def __str__(self) -> str:
         programs = [c.value for c in self.program if c.option in ("python", "operator")]
-        text = f"`{programs[0]}`" if programs else "the operator"
+        text = f"`{programs[0]}`" if programs else "the operator" + "'s image" * self.is_image
         if self.deployment is None:
             return f"{text} without an installation"
         return f"{text} from {self.installation[0].value}" if self.installation else text
@@ -111,20 +117,34 @@ class Candidates:
                     extras.append(Choice("setup", inline(rendered), "the installation's CRDs"))
             elif deployment:
                 rendered = list(filter(defined_kinds, deployment.objects))
+            has_image = bool(deployment and deployment.pod)
+            if "operator-image" in given:
+                if has_image:
+                    yield self._of_image(installation, extras, deployment)
+                continue
             if given.keys() & {"python", "operator"}:
                 for program in self._of_named_program(deployment):
                     yield Candidate(installation, program, extras, deployment)
                 continue
-            if "sandbox" not in given:
-                extras.append(_SANDBOX)
+            sandboxed = [*extras, *[_SANDBOX] * ("sandbox" not in given)]
             try:
                 for program in islice(find_programs(self.repository, deployment), _PROGRAMS_MAX):
                     has_program = True
-                    yield Candidate(installation, program, extras, deployment)
+                    yield Candidate(installation, program, sandboxed, deployment)
             except NotDiscovered as error:
+                if not has_program and has_image and "runtime" in given:
+                    yield self._of_image(installation, extras, deployment)
+                    return
                 if not has_program:
                     advice = self.image_advice(Candidate(installation, [], [], deployment))
                     raise NotDiscovered(f"{error}\n{advice}") from None
+
+    def _of_image(
+        self, installation: list[Choice], extras: list[Choice], deployment: Deployment | None
+    ) -> Candidate:
+        """Return the image as a candidate, and look for samples in its chart too."""
+        self.inputs = Inputs(Repository(self.given.get("from", ())))
+        return Candidate(installation, [_IMAGE], extras, deployment)
 
     def image_advice(self, candidate: Candidate) -> str:
         """Return the commands that test the image of a candidate whose source does not run."""

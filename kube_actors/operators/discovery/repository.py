@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, cached_property
 from itertools import islice
@@ -68,12 +68,15 @@ def objects_in(text: str) -> list[Object]:
 class Repository:
     """An index of relative paths: the product's before auxiliary ones, and shallow ones first.
 
-    ``text`` and ``objects`` read a file once, and give nothing for one that cannot be read.
+    ``text`` and ``objects`` read a file once, and give nothing for one that cannot be read. The
+    ``others`` that are directories outside the working directory are indexed too.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, others: Iterable[object] = ()) -> None:
+        folders = [Path(os.path.relpath(str(each))) for each in others if os.path.isdir(str(each))]
+        roots = [Path(), *(folder for folder in folders if ".." in folder.parts)]
         self.files = sorted(
-            islice(_walk(), _FILES_MAX),
+            (path for root in roots for path in islice(_walk(root), _FILES_MAX)),
             key=lambda path: (is_auxiliary(path), len(path.parts), path),
         )
         self.charts = [path.parent for path in self.named(r"Chart\.yaml")]
@@ -121,11 +124,13 @@ def _text(path: Path) -> str:
     return ""
 
 
-def _walk() -> Iterator[Path]:
-    for folder, folders, names in os.walk("."):
+def _walk(root: Path) -> Iterator[Path]:
+    for folder, folders, names in os.walk(root):
         # `python -m venv .` puts an environment among the files of a project.
         visible = {name for name in names if name[0] != "."} - {"CACHEDIR.TAG"}
-        if (folder != "." and visible == {"pyvenv.cfg"}) or len(Path(folder).parts) > _DEPTH_MAX:
+        if (folder != "." and visible == {"pyvenv.cfg"}) or len(Path(folder).parts) > len(
+            root.parts
+        ) + _DEPTH_MAX:
             folders.clear()
             continue
         folders[:] = sorted(name for name in folders if name[0] != "." and name not in _SKIPPED)

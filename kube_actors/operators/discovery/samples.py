@@ -17,6 +17,7 @@ from kube_actors.serialization import InputError, parse_documents
 
 DOCS = r".+\.(mdx?|rst|adoc)"
 _MANIFESTS = r".+\.(ya?ml|json)(\.\w+)?"
+_ANNOTATIONS = ("artifacthub.io/crdsExamples", "alm-examples")
 _FILES_MAX, _CHARACTERS_MAX = 200, 100_000
 _START = re.compile(r"""(?m)(?:^( *)|(?<=["'`]))(?:apiVersion|kind): """)
 _TOP_LEVEL = re.compile(r"\s|\w+:(\s|$)|---\s*$|- |#|\.\.\.|$")
@@ -53,6 +54,9 @@ def find_samples(repository: Repository, kinds: str) -> Iterator[Sample]:
 
 def _samples_in(repository: Repository, path: Path) -> Iterator[Sample]:
     text = repository.text(path)
+    if offered := _annotated(text):
+        yield from (Sample(path, [obj]) for obj in offered)
+        return
     if re.fullmatch(_MANIFESTS, path.name):
         if text == _filled(text) and repository.objects(path):
             yield Sample(path, repository.objects(path), is_file=True)
@@ -62,6 +66,18 @@ def _samples_in(repository: Repository, path: Path) -> Iterator[Sample]:
     yield from (Sample(path, _parse(block)) for block in _blocks(text))
     if path.suffix == ".py":
         yield from (Sample(path, [obj]) for obj in _dictionaries(text))
+
+
+def _annotated(text: str) -> list[Object]:
+    """Return the samples in the annotations of a chart, a CRD or a ClusterServiceVersion."""
+    found: list[Object] = []
+    with suppress(InputError, AttributeError, TypeError):
+        for document in parse_documents(text) if any(key in text for key in _ANNOTATIONS) else ():
+            annotations = document.value.get("metadata", document.value).get("annotations") or {}
+            for key in annotations.keys() & _ANNOTATIONS:
+                for listed in parse_documents(annotations[key]):
+                    found += _objects({"kind": "List", "items": listed.value})
+    return found
 
 
 def _blocks(text: str) -> Iterator[str]:

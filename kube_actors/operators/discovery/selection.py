@@ -1,6 +1,7 @@
 """Tries the ranked candidates, and keeps the first with which the operator does real work."""
 
 import math
+import os
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -10,6 +11,7 @@ from typing import NamedTuple
 from attrs import evolve
 
 from kube_actors.api import StatusError
+from kube_actors.operators.deployment import defined_kinds, render
 from kube_actors.operators.discovery import repairs
 from kube_actors.operators.discovery.choices import Candidate, Candidates, no_installation
 from kube_actors.operators.discovery.defects import Defects
@@ -134,7 +136,7 @@ class Selection:
         best = self._best()
         choices = [*best.candidate.choices, *best.inputs]
         notes = list(self._defective.defects.found) if self._defective else []
-        if best.grade is None:
+        if best.grade is None and not best.candidate.is_image:
             notes.append(self._candidates.image_advice(self._results[0].candidate))
         if best.grade is None and self._lacking:
             name, result = self._lacking
@@ -164,6 +166,8 @@ class Selection:
 
         After a missing dependency, only the same program in another environment is tried.
         """
+        if candidate.is_image and self._results:
+            return False
         if self._defective:
             is_other = candidate.deployment is not self._defective.candidate.deployment
             if self._defective.is_denied or (is_other and not candidate.has_roles):
@@ -297,6 +301,7 @@ class _InputSearch:
         is_finished: False while there are inputs left, as when one has ended a trial.
         defects: The errors of the installation, for which nothing is supplied.
         is_denied: True once an input needs a permission that the roles lack. That input is kept.
+        lacks_definition: True once an image has asked for a kind that nothing defines.
     """
 
     def __init__(
@@ -304,7 +309,7 @@ class _InputSearch:
     ) -> None:
         self.candidate = candidate
         self.repairs: list[Choice] = []
-        self.is_finished = self.is_denied = False
+        self.is_finished = self.is_denied = self.lacks_definition = False
         self.defects = Defects(candidate.deployment, candidates.inputs)
         self._candidates = candidates
         self._show = show
@@ -321,8 +326,17 @@ class _InputSearch:
         for choice in choices:
             known = [each[:2] for each in (*self.candidate.choices, *self.repairs)]
             is_new = choice[:2] not in known and not str(choice.value).startswith(variables)
-            if is_new and self.defects.allows_option(choice, record):
+            if self.candidate.is_image and not os.path.exists(str(choice.value)):
+                self._name_definitions(choice)  # Nothing is made up for an operator as it ships.
+            elif is_new and self.defects.allows_option(choice, record):
                 self.repairs.append(choice)
+
+    def _name_definitions(self, choice: Choice) -> None:
+        for obj in render(str(choice.value)) if choice.option == "setup" else ():
+            for version, kind in defined_kinds(obj):
+                text = f"it needs the CRD of {kind} ({version}), which its manifests lack"
+                self.defects.found[f"{text}: give that CRD with --setup FILE"] = None
+                self.lacks_definition = True
 
     def propose_definitions(self, record: Record) -> None:
         """Propose the CRDs that the operator has missed."""
@@ -402,6 +416,8 @@ class _InputSearch:
         assert self._seen
         candidate = self.candidate
         if not self._candidates.needs_inputs:
+            if self.lacks_definition:
+                return _Result(Grade.IDLE, "it waits for a CRD", candidate)
             return _Result(Grade.IDLE if self.repairs else Grade.WORKS, "it starts", candidate)
         best = _Result(
             Grade.IDLE, f"{_describe_watches(self._seen)}; no input was found", candidate

@@ -17,7 +17,13 @@ from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.real_images import VARYING_FIELDS, check_runtime, unscheduled
 from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
-from kube_actors.operators.runners import Operator, as_command, at_date, given_arguments
+from kube_actors.operators.runners import (
+    Operator,
+    OperatorImage,
+    as_command,
+    at_date,
+    given_arguments,
+)
 from kube_actors.operators.stand_ins import read_script
 from kube_actors.serialization import checked_as, read_document
 
@@ -49,7 +55,7 @@ class OperatorTest:
     The operator starts once ``setup`` is applied. Each step is taken when the cluster is quiescent.
 
     Args:
-        operator: A ``Command`` or a ``Program``.
+        operator: A ``Command``, a ``Program``, or an ``OperatorImage`` with a ``deployment``.
         setup: Manifests, a Helm chart or a kustomization. Its custom resources become the first
             step.
         steps: Each is a manifest, ``"delete KIND/NAME [-n NAMESPACE]"``, ``"wait DURATION"``,
@@ -118,6 +124,8 @@ class OperatorTest:
             raise InvalidTest(f"schedules takes 1 or more, not {schedules}")
         if schedules > 10_000:
             raise InvalidTest(f"schedules takes at most 10,000, not {schedules:,}")
+        if isinstance(operator, OperatorImage):
+            operator, deployment = _with_images(operator, deployment)
         self.deployment = deployment
         self.schedules = schedules
         self.namespace = deployment.namespace if deployment else "default"
@@ -188,6 +196,15 @@ class OperatorTest:
         )
         self.logged_keys: frozenset[str] = frozenset()
         """The keys of Secrets that the operator is already known to log."""
+
+
+def _with_images(
+    operator: OperatorImage, deployment: Deployment | None
+) -> tuple[Operator, Deployment]:
+    if deployment is None:
+        raise InvalidTest("the operator's image needs its chart or manifests: give --from")
+    shipped: Deployment = _read_argument("operator image", Deployment.for_image, deployment)
+    return _read_argument("operator image", operator.of_pod, shipped.pod), shipped
 
 
 def variant(test: OperatorTest, steps: Sequence[Step]) -> OperatorTest:

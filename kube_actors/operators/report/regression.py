@@ -10,7 +10,7 @@ from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.plan import OperatorTest
 from kube_actors.operators.record import WARNINGS
 from kube_actors.operators.report.verdict import Diagnosis
-from kube_actors.operators.runners import as_given
+from kube_actors.operators.runners import OperatorImage, as_given
 
 WITH_USER_IDS = "unshare --map-auto --map-root-user"
 """The words before a command that give it the subordinate IDs which ``kube-actors test`` maps."""
@@ -72,9 +72,10 @@ def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
 
 
 def _call(name: str, arguments: Mapping[str, Any]) -> str:
-    (_, positional), *named = arguments.items()
-    keywords = (f"{key}={_literal(value)}" for key, value in named if value)
-    return f"{name}({', '.join((_literal(positional), *keywords))})"
+    items, count = list(arguments.items()), int(name != OperatorImage.__name__)
+    positional = (_literal(value) for _, value in items[:count])
+    keywords = (f"{key}={_literal(value)}" for key, value in items[count:] if value)
+    return f"{name}({', '.join((*positional, *keywords))})"
 
 
 def _literal(value: Any) -> str:

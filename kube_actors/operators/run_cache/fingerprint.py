@@ -78,6 +78,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
         rendered,
         files.stamps,
         sorted(test.image_policy.fetched),
+        getattr(test.operator, "image_ids", None),
     )
     return hashlib.sha256(ascii(parts).encode()).hexdigest()[:32]
 

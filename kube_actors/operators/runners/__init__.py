@@ -1,10 +1,12 @@
 """Runs the operator under test: a ``Command`` in real time, or a ``Program`` on virtual time.
 
 A ``Command`` may be in any language; a ``Program`` is Python. Both find the cluster through
-$KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
+$KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown. An ``OperatorImage`` is
+a ``Command`` that runs the containers of the operator's own pod.
 """
 
 from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.image import OperatorImage
 from kube_actors.operators.runners.loops import ForkableLoop
 from kube_actors.operators.runners.program import (
     Program,
@@ -34,6 +36,7 @@ __all__ = [
     "Command",
     "ForkableLoop",
     "Operator",
+    "OperatorImage",
     "OperatorInstance",
     "Output",
     "Ports",

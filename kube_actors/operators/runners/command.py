@@ -24,7 +24,13 @@ from kube_actors.host import (
     skipping_status,
 )
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES, PTRACE
-from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
+from kube_actors.node.runtimes.process import (
+    GroupWatch,
+    ProcessGroup,
+    behind_shell,
+    family,
+    group_members,
+)
 from kube_actors.operators.runners.loops import ScaledTimeLoop
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
@@ -127,7 +133,9 @@ class Command:
         if self._copied:
             stage = evolve(stage, files={**self._copied, **stage.files})
         env = {**inherited, **stage.env, **self._env, **config}
-        return _Process(line, env, stage, self._notes, sandbox=self._has_sandbox)
+        namespaces = Namespaces(stage, sandbox=self._has_sandbox)
+        start = partial(namespaces.command, ("/bin/sh", "-c", line))
+        return Process(namespaces, start, env, stage, self._notes)
 
     def in_real_time(self) -> "Command":
         """Return this operator with neither a pace nor skipped time."""
@@ -156,12 +164,18 @@ def read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
     return files
 
 
-class _Process:
+class Process:
+    """An operator's process group. ``command`` is called once its namespaces are prepared."""
+
     def __init__(
-        self, line: str, env: Mapping[str, str], stage: Stage, notes: list[str], *, sandbox: bool
+        self,
+        namespaces: Namespaces,
+        command: Callable[[], Sequence[str]],
+        env: Mapping[str, str],
+        stage: Stage,
+        notes: list[str],
     ) -> None:
-        self._namespaces = Namespaces(stage, sandbox=sandbox)
-        self._command = self._namespaces.command(("/bin/sh", "-c", line))
+        self._namespaces, self._command = namespaces, command
         self._env = env
         self._shares_counters = stage.real_network is not None
         self._output = stage.output
@@ -176,7 +190,7 @@ class _Process:
         """Run the process and describe its exit. Raises ValueError if it cannot be executed."""
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
             env = {**self._env, **self._namespaces.environment()}
-            self._group = ProcessGroup(behind_shell(self._command, Path.cwd(), env))
+            self._group = ProcessGroup(behind_shell(self._command(), Path.cwd(), env))
             watch.admit(self._group, self._on_output, self._on_exit)
             try:
                 async with anyio.create_task_group() as tasks:
@@ -211,15 +225,18 @@ class _Process:
         self._scope.cancel()
 
     def kill(self) -> None:
+        """Kill the process group at once."""
         self._group.signal(signal.SIGKILL)
 
     def busy(self) -> bool:
+        """Return True if one of its processes is using a CPU, or is waiting for one."""
         # The jump that has woken us may have woken the operator too, and may do so every time.
         (began_s, before_s), skipped_s = self._last_look, skipping_status().skipped_s
         self._last_look = anyio.current_time(), skipped_s
         if skipped_s - before_s > _IDLE_SHARE * (anyio.current_time() - began_s):
             return False
-        return any(map(_is_runnable, group_members(self._group.pid)))
+        # An image's init, such as tini, gives its child a process group of its own.
+        return any(map(_is_runnable, {*group_members(self._group.pid), *family(self._group.pid)}))
 
 
 def _is_runnable(pid: int) -> bool:

@@ -8,7 +8,8 @@ namespace. For each byte that the parent then sends, it gets a new socket of tha
 which to connect to the operator. If ``DIRECTORY/hosts`` exists, it replaces /etc/hosts there, and a
 second listener is at port 443 of the first address in it. NETWORK ``joined`` is the same, in the
 network namespace that the script was started in. If MODE is ``sandbox``, the command runs only if
-it gets its namespaces, and without the capabilities to change them.
+it gets its namespaces, and without the capabilities to change them. MODE ``pod`` is for a command
+that builds its own roots: it must get its namespaces too, and ``DIRECTORY/mounts`` gets the hosts.
 
 It runs at each start of an operator, so it avoids the slow imports of ``socket`` and ``signal``.
 """
@@ -41,22 +42,25 @@ def main(directory: str, api_port: str, network: str, mode: str, *command: str) 
         flags |= _NEWNET
     try:
         _unshare(flags)
-        if network == "private":
+        if network == "private" or mode == "pod":
             _open_loopback()
     except OSError as error:
-        if mode == "sandbox":
-            sys.stderr.write(f"the sandbox failed: {error}\n")
+        if mode != "plain":
+            sys.stderr.write(f"the {mode} failed: {error}\n")
             sys.exit(126)
         control.sendall(str(error.strerror).encode())
     else:
         listeners = [_listener(b"127.0.0.1", int(api_port))] if network != "host" else []
         try:
-            _enter_root(f"{directory}/mounts", f"{directory}/root")
+            root = f"{directory}/mounts" if mode == "pod" else ""
+            _mount("none", "/", _REC | _SLAVE)
+            if not root:
+                _enter_root(f"{directory}/mounts", f"{directory}/root")
             os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=api_port)
             status = "ok"
             if listeners:
                 with suppress(OSError):
-                    listeners.append(_listen_by_name(f"{directory}/hosts"))
+                    listeners.append(_listen_by_name(f"{directory}/hosts", root))
         except OSError as error:
             status = str(error)
         _send(control, status.encode(), listeners)
@@ -123,16 +127,15 @@ def _send(control: _socket.socket, data: bytes, sockets: list[_socket.socket]) -
     control.sendmsg([data], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, descriptors)])
 
 
-def _listen_by_name(hosts: str) -> _socket.socket:
+def _listen_by_name(hosts: str, root: str) -> _socket.socket:
     with open(hosts, "rb") as file:
         address = file.read().split()[0]
-    _mount(hosts, "/etc/hosts", _BIND)
+    _mount(hosts, f"{root}/etc/hosts", _BIND)
     return _listener(address, 443)
 
 
 def _enter_root(overlay: str, root: str) -> None:
     """Build a tree at ``root`` that lays ``overlay`` over the host's files, and make it ``/``."""
-    _mount("none", "/", _REC | _SLAVE)
     os.makedirs(root, exist_ok=True)
     _mount("tmpfs", root, 0, b"tmpfs")
     # Otherwise the new root would be bound into itself, as part of the temporary directory.

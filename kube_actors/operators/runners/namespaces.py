@@ -38,7 +38,7 @@ class Namespaces:
     def __init__(self, stage: Stage, *, sandbox: bool = False) -> None:
         self._sandbox = sandbox
         self._stage = stage
-        self._api_port = urlsplit(stage.cluster.url).port or 443
+        self.api_port = urlsplit(stage.cluster.url).port or 443
         self._control: socket.socket | None = None
         self._private = stage.private_network and not NETWORK_NAMESPACES.lack()
         # Where a new user namespace has no capabilities, it only costs the process its user's ID.
@@ -47,17 +47,17 @@ class Namespaces:
         """The proxy's listener on this machine's network, for a process that is denied its own."""
         self._lock = anyio.Lock()
 
-    def command(self, words: Sequence[str]) -> list[str]:
-        """Return the command that runs ``words`` in the namespaces."""
+    def command(self, words: Sequence[str], *, is_pod: bool = False) -> list[str]:
+        """Return the command that runs ``words`` in the namespaces. A pod builds its own roots."""
         if self._is_bare:
             return list(words)
-        arguments = [str(self._stage.directory), str(self._api_port)]
+        arguments = [str(self._stage.directory), str(self.api_port)]
         pods = self._stage.real_network
         entry = pods.entry if pods else ()
         network = "joined" if pods else "private" if self._private else "host"
         script = [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network]
         if not self._sandbox:
-            return [*entry, *script, "plain", *words]
+            return [*entry, *script, "pod" if is_pod else "plain", *words]
         # The script itself leaves this machine's network.
         prefix = process.sandbox_prefix(
             [self._stage.directory], host_network=True, makes_namespaces=True, keeps_new_files=True
@@ -69,7 +69,7 @@ class Namespaces:
         if self._proxy:
             return proxy_environment(self._stage, self._proxy.getsockname()[1])
         has_proxy = self._stage.servers and self._private
-        return proxy_environment(self._stage, self._api_port) if has_proxy else {}
+        return proxy_environment(self._stage, self.api_port) if has_proxy else {}
 
     @contextmanager
     def prepared(self) -> Iterator[None]:

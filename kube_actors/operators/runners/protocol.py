@@ -18,13 +18,14 @@ from attrs import field, frozen
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
 from kube_actors.cluster import Cluster
+from kube_actors.node import StandalonePod
 from kube_actors.operators.record import Remark
 from kube_actors.operators.runners.servers import Servers
 from kube_actors.serialization import ANY_FILE, write_output
 
 OUTPUT_MAX = 4 << 20
 _COMMON_NAME_MAX = 64
-_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
+ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 
 class Output(io.BytesIO):
@@ -117,6 +118,8 @@ class Stage:
     servers: Servers | None = field(default=None, kw_only=True)
     account: str = field(default="operator", kw_only=True)
     real_network: RealNetwork | None = field(default=None, kw_only=True)
+    pod: StandalonePod | None = field(default=None, kw_only=True)
+    """The containers of an ``OperatorImage``."""
 
     def account_files(self, server: str = "") -> dict[str, bytes]:
         """Return the service account's files, by the paths at which every pod has them.
@@ -129,9 +132,9 @@ class Stage:
             overrides[user_config] = orjson.dumps(self._config(server or self.cluster.url))
         return {
             **overrides,
-            f"{_ACCOUNT}/token": self.token.encode(),
-            f"{_ACCOUNT}/namespace": self.namespace.encode(),
-            f"{_ACCOUNT}/ca.crt": self.cluster.keys.authority.certificate_pem,
+            f"{ACCOUNT}/token": self.token.encode(),
+            f"{ACCOUNT}/namespace": self.namespace.encode(),
+            f"{ACCOUNT}/ca.crt": self.cluster.keys.authority.certificate_pem,
         }
 
     def write_files(self, files: Mapping[str, bytes]) -> None:

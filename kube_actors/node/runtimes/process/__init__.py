@@ -10,7 +10,12 @@ from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
     from kube_actors.node.runtimes.process.disks import disks_unavailable
-    from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
+    from kube_actors.node.runtimes.process.group import (
+        ProcessGroup,
+        behind_shell,
+        family,
+        group_members,
+    )
     from kube_actors.node.runtimes.process.leftovers import clear_pod_files
     from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
@@ -19,6 +24,7 @@ if TYPE_CHECKING:
         covering_prefix,
         namespaces_unavailable,
         oci_program,
+        pod_command,
         prefix_obstacle,
         sandbox_obstacle,
         sandbox_prefix,
@@ -33,6 +39,7 @@ else:
             "kube_actors.node.runtimes.process.group": [
                 "ProcessGroup",
                 "behind_shell",
+                "family",
                 "group_members",
             ],
             "kube_actors.node.runtimes.process.leftovers": ["clear_pod_files"],
@@ -47,6 +54,7 @@ else:
                 "covering_prefix",
                 "namespaces_unavailable",
                 "oci_program",
+                "pod_command",
                 "prefix_obstacle",
                 "sandbox_obstacle",
                 "sandbox_prefix",
@@ -58,6 +66,8 @@ else:
 
 __all__ = [
     "covering_prefix",
+    "family",
+    "pod_command",
     "prefix_obstacle",
     "sandbox_obstacle",
     "sandbox_prefix",

@@ -4,7 +4,8 @@
 ``LinkedSandbox``, the fallback if the kernel denies namespaces, runs them in a directory with
 symbolic links to the volumes. Those two need neither root nor images, while ``BundleSandbox`` runs
 an OCI image with runc or crun, and ``SingleUserSandbox`` one that those cannot run without root.
-``sandbox_prefix`` gives the first to a command without a node.
+``sandbox_prefix`` gives the first to a command without a node, and ``pod_command`` the last to a
+pod without a node.
 """
 
 from kube_actors.host.features import oci_program
@@ -15,6 +16,7 @@ from kube_actors.node.runtimes.process.sandbox.commands import (
     sandbox_obstacle,
     sandbox_prefix,
 )
+from kube_actors.node.runtimes.process.sandbox.image_pod import pod_command
 from kube_actors.node.runtimes.process.sandbox.isolation import (
     Isolation,
     namespaces_unavailable,
@@ -30,6 +32,7 @@ from kube_actors.node.runtimes.process.sandbox.volumes import Volumes
 
 __all__ = [
     "covering_prefix",
+    "pod_command",
     "prefix_obstacle",
     "sandbox_obstacle",
     "sandbox_prefix",

@@ -74,7 +74,7 @@ class MountedSandbox:
         homes = (image.env.get("HOME"), image.working_dir) if image.user is not None else ()
         self._program = {
             "directory": clean(config.working_dir or image.working_dir),
-            **_identity(asked, self.user, has_users=has_users),
+            **identity_order(asked, self.user, has_users=has_users),
         }
         self._root = {
             "root": str(directory / "root"),
@@ -114,7 +114,7 @@ class MountedSandbox:
         remove_tree(self._directory)
 
 
-def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]:
+def identity_order(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]:
     """Return the launcher's user and privilege settings; without root, the UID is only mapped."""
     uid, gid, held = user.uid, user.gid, asked.capabilities
     return {

@@ -191,10 +191,10 @@ def _become(order: dict[str, Any], received: list[int], forks: _Forks, heirs: in
             os.dup2(descriptor, number)
         for number in (signal.SIGPIPE, signal.SIGXFSZ):
             signal.signal(number, signal.SIG_DFL)
-        _restrict(order)
+        restrict(order)
         if "holds" in order:
             _hold(order["holds"], report)
-        program = _find(order["argv"][0], order["env"])
+        program = find_program(order["argv"][0], order["env"])
         os.write(report, b"+")
         if os.read(gate, 1):
             run = run_detached if order.get("detached") else os.execve
@@ -253,7 +253,7 @@ def _enter(order: dict[str, Any], others: list[int], forks: _Forks, heirs: int) 
         mount_bundle(order) if "bundle" in order else build_container_root(order)
 
 
-def _restrict(order: dict[str, Any]) -> None:
+def restrict(order: dict[str, Any]) -> None:
     """Drop privileges; the order matters, as each step needs privileges that later ones remove."""
     if "map_user" in order:
         map_user(*order["map_user"])
@@ -276,7 +276,8 @@ def _restrict(order: dict[str, Any]) -> None:
         os.setuid(uid)
 
 
-def _find(name: str, env: dict[str, str]) -> str:
+def find_program(name: str, env: dict[str, str]) -> str:
+    """Return the path of a container's program. Raises Refused."""
     places = [name] if "/" in name else [f"{each}/{name}" for each in env["PATH"].split(":")]
     for place in places:
         if os.path.isfile(place) and os.access(place, os.X_OK):

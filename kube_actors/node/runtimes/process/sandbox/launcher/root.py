@@ -47,6 +47,8 @@ def build_container_root(order: dict[str, Any]) -> WritableLayer:
     own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
     if "image" in order:
         _mount_image(order["image"], root, [*order["volumes"].values()])
+        if order.get("owners"):
+            _give_directories(root, order["owners"])
         mounts += [(path, clone_tree(root + inside)) for path, inside in order["volumes"].items()]
         mounts.sort(key=lambda each: each[0].count("/"))
     mount(root, root, "", MS_BIND)

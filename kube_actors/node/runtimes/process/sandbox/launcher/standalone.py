@@ -36,20 +36,20 @@ def main(encoded: str, *argv: str) -> NoReturn:
     for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGINT, signal.SIGCHLD):
         signal.signal(number, signal.SIG_DFL)
     try:
-        is_privileged = _leave_host()
+        is_privileged = leave_host()
         if "covers" in order:
             for path, cover in order["covers"].items():
                 mount(cover, path, "", MS_BIND)
             os.execvp(argv[0], argv)
         unshare("pid", *order["new"])
         init = os.fork()
-        os._exit(_wait_for(init) if init else _run_init(order, argv, is_privileged))
+        os._exit(wait_for(init) if init else _run_init(order, argv, is_privileged))
     except OSError as error:
         sys.stderr.write(f"the sandbox failed: {error}\n")
         os._exit(126)
 
 
-def _leave_host() -> bool:
+def leave_host() -> bool:
     """Enter a mount namespace; return whether that needed no user namespace."""
     is_privileged = True
     try:
@@ -62,8 +62,13 @@ def _leave_host() -> bool:
     return is_privileged
 
 
-def _run_init(order: dict[str, Any], argv: tuple[str, ...], is_privileged: bool) -> int:
+def die_with_parent() -> None:
+    """Have the kernel kill this process when its parent exits."""
     check(libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0))
+
+
+def _run_init(order: dict[str, Any], argv: tuple[str, ...], is_privileged: bool) -> int:
+    die_with_parent()
     # The command has fewer capabilities than this process, so /proc/1/fd does not give it this.
     host_root = os.open("/", os.O_PATH)
     mount("tmpfs", _SCRATCH, "tmpfs", MS_NODEV, "mode=0755")
@@ -84,7 +89,7 @@ def _run_init(order: dict[str, Any], argv: tuple[str, ...], is_privileged: bool)
         for capability in order["dropped"]:
             libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0)
         os.execvp(argv[0], argv)
-    code = _wait_for(command)
+    code = wait_for(command)
     if order["keeps_new_files"]:
         _end_others()
         os.fchdir(host_root)
@@ -95,10 +100,16 @@ def _run_init(order: dict[str, Any], argv: tuple[str, ...], is_privileged: bool)
     return code
 
 
-def _wait_for(child: int) -> int:
+def wait_for(child: int) -> int:
+    """Reap children until this child has exited, and return its ``exit_code``."""
     while (ended := os.wait())[0] != child:
         pass
-    code = os.waitstatus_to_exitcode(ended[1])
+    return exit_code(ended[1])
+
+
+def exit_code(status: int) -> int:
+    """Convert a status of ``wait`` to an exit code, as a shell does."""
+    code = os.waitstatus_to_exitcode(status)
     return 128 - code if code < 0 else code
 
 
@@ -107,6 +118,6 @@ def _end_others() -> None:
     if os.getpid() == 1:
         try:
             os.kill(-1, signal.SIGKILL)
-            _wait_for(0)
+            wait_for(0)
         except (ProcessLookupError, ChildProcessError):
             return

@@ -1,0 +1,158 @@
+"""A pod that runs its real images without a node, so that its caller can kill and restart it."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from posixpath import normpath
+
+from attrs import evolve
+
+from kube_actors.api import Object
+from kube_actors.node import images, volumes
+from kube_actors.node.confinement import parts_below
+from kube_actors.node.env import Sources, environment, expand_all
+from kube_actors.node.lifecycle import security_of
+from kube_actors.node.runtimes import ContainerConfig, Mount, process
+
+_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
+_SHARED_MEMORY = "/dev/shm"
+
+
+def find_image(container: Object) -> str:
+    """Bring a container's image into the store, and return its ID. Raises ValueError."""
+    name, store = container.get("image", ""), images.ImageStore()
+    default = "Always" if images.split_name(name)[1] == "latest" else "IfNotPresent"
+    try:
+        images.Fetch(store, name).from_anywhere(container.get("imagePullPolicy") or default)
+    except images.BadImage as error:
+        advice = "build it, or log in to its registry"
+        raise ValueError(f"the image {name} cannot be had: {error}: {advice}") from None
+    if (entry := store.lookup(name)) is None:
+        raise ValueError(f"the image {name} has been deleted from the image store")
+    return entry.image_id
+
+
+class StandalonePod:
+    """The volumes and the command of a pod, whose first container is its main one.
+
+    ``image_ids`` has the stored image of each container by its name; a container without an entry
+    is left out. ``token`` is that of the pod's service account. The methods keep all files below
+    their ``directory``. Probes, hooks and resource limits have no effect.
+    """
+
+    def __init__(self, pod: Object, image_ids: Mapping[str, str], token: str) -> None:
+        self._pod, self._image_ids, self._token = pod, image_ids, token
+        self._volumes = {each["name"]: each for each in pod["spec"].get("volumes") or ()}
+        every = (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"])
+        self._containers = [each for each in every if each["name"] in image_ids]
+        self._main: Object = pod["spec"]["containers"][0]
+        self._contents: dict[str, dict[str, volumes.File]] = {}
+        self._environments: dict[str, dict[str, str]] = {}
+
+    def resolve(self, sources: Sources) -> None:
+        """Take the variables and the volumes' files from ``sources``. Raises MissingReference."""
+        pod = self._pod
+        self._environments = {e["name"]: environment(pod, e, sources) for e in self._containers}
+        used = {m["name"] for each in self._containers for m in each.get("volumeMounts") or ()}
+        for name, volume in self._volumes.items():
+            if name in used and volumes.has_files(volume):
+                issued = dict.fromkeys(volumes.tokens(volume), self._token)
+                files = volumes.contents(pod, volume, sources, issued)
+                # No fsGroup is applied to them, so every user of the pod may read them.
+                self._contents[name] = {
+                    path: volumes.File(file.data, file.mode | 0o444) for path, file in files.items()
+                }
+
+    def write_volumes(self, directory: Path) -> None:
+        """Create the volumes, or update their files while the pod runs."""
+        for place, name in sorted((self._place(directory, name), name) for name in self._volumes):
+            place.parent.mkdir(parents=True, exist_ok=True)
+            volumes.make_volume(place)
+            if name in self._contents:
+                volumes.write_volume(place, self._contents[name])
+
+    @staticmethod
+    def written_root(directory: Path) -> Path:
+        """Return the directory that has the main container's writable volumes at their paths."""
+        return directory / "written"
+
+    def _place(self, directory: Path, name: str) -> Path:
+        for mount in self._main.get("volumeMounts") or ():
+            is_whole = not (mount.get("subPath") or mount.get("subPathExpr"))
+            if mount["name"] == name and is_whole and name not in self._contents:
+                return self.written_root(directory) / normpath(f"/{mount['mountPath']}").strip("/")
+        return directory / "volumes" / name
+
+    def command(
+        self,
+        directory: Path,
+        *,
+        env: Mapping[str, str],
+        shared: Mapping[str, Path],
+        main_env: Mapping[str, str],
+        main_files: Mapping[str, Path],
+        more_arguments: Sequence[str] = (),
+    ) -> list[str]:
+        """Return the command that runs the pod until its main container exits. Raises ValueError.
+
+        Every container gets ``env`` below its own variables, and the ``shared`` files and
+        directories at their paths. The other arguments apply to the main container alone.
+        """
+        self.write_volumes(directory)
+        volumes.make_volume(memory := directory / "shared-memory")
+        spec = self._pod["spec"]
+        for source in (*shared.values(), *main_files.values()):
+            for path in (source, *source.rglob("*")):
+                path.chmod(0o755 if path.is_dir() else 0o644)
+        is_unmounted = spec.get("automountServiceAccountToken") is False
+        managed = [Mount(_SHARED_MEMORY, memory)]
+        managed += (
+            Mount(path, source, read_only=True)
+            for path, source in shared.items()
+            if not (is_unmounted and path == _ACCOUNT)
+        )
+        configs = {
+            container["name"]: self._config(container, directory, env, managed)
+            for container in self._containers
+        }
+        main = configs.pop(self._main["name"])
+        copies = (Mount(path, source) for path, source in main_files.items())
+        main = evolve(main, env=(*main.env, *main_env.items()), mounts=(*main.mounts, *copies))
+        return process.pod_command(
+            [*configs.values(), main],
+            directory / "containers",
+            hostname=self._pod["metadata"]["name"][:63],
+            shares_processes=bool(spec.get("shareProcessNamespace")),
+            more_arguments=more_arguments,
+        )
+
+    def _config(
+        self, container: Object, directory: Path, env: Mapping[str, str], managed: Sequence[Mount]
+    ) -> ContainerConfig:
+        name = container["name"]
+        is_init = container in (self._pod["spec"].get("initContainers") or ())
+        own = self._environments[name]
+        # These lead to the API server, whatever address the manifests expect.
+        forced = {key: text for key, text in env.items() if key.startswith("KUBERNETES_SERVICE_")}
+        return ContainerConfig(
+            "",
+            name,
+            0,
+            self._image_ids[name],
+            command=tuple(container.get("command") or ()),
+            args=tuple(container.get("args") or ()),
+            env=tuple({**env, **own, **forced}.items()),
+            working_dir=container.get("workingDir") or "",
+            mounts=tuple(self._mounts(container, directory)),
+            managed=tuple(managed),
+            security=security_of(self._pod, container),
+            init=is_init and container.get("restartPolicy") != "Always",
+        )
+
+    def _mounts(self, container: Object, directory: Path) -> Iterator[Mount]:
+        env = self._environments[container["name"]]
+        for mount in container.get("volumeMounts") or ():
+            volume = self._place(directory, mount["name"])
+            (expanded,) = expand_all([mount.get("subPathExpr") or ""], env)
+            source = volume.joinpath(*parts_below(mount.get("subPath") or expanded))
+            read_only = bool(mount.get("readOnly")) or mount["name"] in self._contents
+            yield Mount(mount["mountPath"], source, read_only, volume)
