@@ -3,4 +3,4 @@
 from kube_actors.cli import main
 
 if __name__ == "__main__":  # The processes of a campaign import this module once more.
-    main(prog_name="python -m kube_actors")
+    raise SystemExit(main(prog_name="python -m kube_actors"))
