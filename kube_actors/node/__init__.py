@@ -22,13 +22,13 @@ from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_th
 
 if TYPE_CHECKING:
     from kube_actors.node.runtimes import ProcessRuntime
-    from kube_actors.node.standalone_pod import StandalonePod, find_image
+    from kube_actors.node.standalone_pod import StandalonePod, find_image, find_images
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
         {
             "kube_actors.node.runtimes": ["ProcessRuntime"],
-            "kube_actors.node.standalone_pod": ["StandalonePod", "find_image"],
+            "kube_actors.node.standalone_pod": ["StandalonePod", "find_image", "find_images"],
         },
     )
 
@@ -51,6 +51,7 @@ __all__ = [
     "StandalonePod",
     "Threshold",
     "find_image",
+    "find_images",
     "hostname_of",
     "names_of",
     "read_soft_thresholds",

@@ -1,6 +1,6 @@
 """A pod that runs its real images without a node, so that its caller can kill and restart it."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from posixpath import normpath
 
@@ -29,6 +29,23 @@ def find_image(container: Object) -> str:
     if (entry := store.lookup(name)) is None:
         raise ValueError(f"the image {name} has been deleted from the image store")
     return entry.image_id
+
+
+def find_images(pod: Object, find: Callable[[Object], str]) -> tuple[dict[str, str], list[str]]:
+    """Return the image IDs for a ``StandalonePod``, and a note on each sidecar that lacks its own.
+
+    Raises ValueError if the main container or an init container lacks its image.
+    """
+    main, *sidecars = pod["spec"]["containers"]
+    needed = (main, *(pod["spec"].get("initContainers") or ()))
+    found, notes = {each.get("name", ""): find(each) for each in needed}, []
+    for sidecar in sidecars:
+        name = sidecar.get("name", "")
+        try:
+            found[name] = find(sidecar)
+        except ValueError as error:
+            notes.append(f"the sidecar {name} is not run, as {error}")
+    return found, notes
 
 
 class StandalonePod:

@@ -113,6 +113,8 @@ class ConfiguredCommand(SectionedCommand):
             )
             choices = selection.choose()
         except discovery.NothingWorks as error:
+            if str(error).startswith("operator image: "):  # No further option would help.
+                ctx.fail(str(error))
             _give_up(self._with(ctx, [each[:2] for each in _adapted(ctx, error.choices)]), error)
         except (ValueError, OSError, StatusError) as error:
             ctx.fail(str(error))

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from kube_actors.api import Object
 from kube_actors.host.features import NAMESPACES, NETWORK_NAMESPACES
-from kube_actors.node import find_image
+from kube_actors.node import find_image, find_images
 from kube_actors.operators.runners.command import Command, Process
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import ACCOUNT, OperatorInstance, Stage, given_arguments
@@ -50,16 +50,9 @@ class OperatorImage(Command):
         """Fetch the pod's images, and return the operator that runs them. Raises ValueError."""
         if obstacle := NAMESPACES.obstacle() or NETWORK_NAMESPACES.obstacle():
             raise ValueError(f"it needs {NAMESPACES.name}: {obstacle}")
-        bound, (main, *sidecars) = copy(self), pod["spec"]["containers"]
-        needed = (main, *(pod["spec"].get("initContainers") or ()))
-        bound.image_ids = {each.get("name"): self.find_image(each) for each in needed}
-        bound._remarks = [f"the operator runs from its image {main.get('image')}"]
-        for sidecar in sidecars:
-            name = sidecar.get("name")
-            try:
-                bound.image_ids[name] = self.find_image(sidecar)
-            except ValueError as error:
-                bound._remarks.append(f"the sidecar {name} is not run, as {error}")
+        bound, name = copy(self), pod["spec"]["containers"][0].get("image")
+        bound.image_ids, notes = find_images(pod, self.find_image)
+        bound._remarks = [f"the operator runs from its image {name}", *notes]
         return bound
 
     def life(self, stage: Stage) -> OperatorInstance:
