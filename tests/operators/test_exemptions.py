@@ -484,7 +484,7 @@ def two_exits_or_a_crash_loop(bug: bool) -> Judged:
             return "exit code 1"
 
         supervisor = Supervisor(Mock(life=lambda: Mock(run=run)), Observer(a_test(), record))
-        with anyio.move_on_after(10):
+        with anyio.move_on_after(1.5):
             await supervisor.run()
 
     kube_actors.run(supervise)
