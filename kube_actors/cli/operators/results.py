@@ -145,7 +145,7 @@ class SearchOutput:
         words = run.replay.split() or ["--runs", "0"]
         if run.scenario:
             words = ["--scenario", run.scenario, *words]
-        elif run.faults and (self._options["operator"] or self._options["runtime"]):
+        elif run.faults and (not self._options["python"] or self._options["runtime"]):
             # In real time the points may be numbered differently in the next fault-free run.
             words = [word for each in run.faults for word in ("--inject", str(each))]
         return self._command_with(*words)
