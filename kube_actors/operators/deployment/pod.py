@@ -96,8 +96,9 @@ class Pod:
         }
         services = (await self._client.list("services", metadata["namespace"]))["items"]
         # The runner sets the variables that lead to the API server.
-        linked = tuple(svc for svc in services if svc["metadata"]["name"] != "kubernetes")
-        self._services = linked
+        linked = self._services = tuple(
+            svc for svc in services if svc["metadata"]["name"] != "kubernetes"
+        )
         if isinstance(self._operator, OperatorImage):
             containers = StandalonePod(pod, self._operator.image_ids, self._stage.token)
             self._stage = evolve(self._stage, pod=containers)
