@@ -45,7 +45,7 @@ NOT_USERS_TEXT = {
     "operators.runners.namespaces": "/etc/hosts, copied as bytes",
     "operators.run_cache.fingerprint": "programs and their files, which are only hashed",
     "operators.deployment.volumes": "what the operator wrote",
-    "operators.deployment.dependencies": "a copy of .helmignore, whose bytes only Helm reads",
+    "campaign.charts.dependencies": "a copy of .helmignore, whose bytes only Helm reads",
     "campaign.addresses": "any file, which is only searched for addresses",
     "cli.run": "its temporary kubeconfig, compared as bytes",
     "operators.runners.command": "/proc",

@@ -237,7 +237,7 @@ def _without_hooks(plan: "Plan", choice: "Choice") -> "Plan":
     """Return the plan for simulated pods, and name the hooks that it leaves out."""
     from attrs import evolve
 
-    from kube_actors.operators.deployment import is_hook_workload
+    from kube_actors.campaign.charts import is_hook_workload
 
     for hook in (hook for chart in plan.charts for hook in chart.hooks if is_hook_workload(hook)):
         name = f"{hook['kind'].lower()}/{hook['metadata'].get('name')}"
@@ -280,14 +280,14 @@ def require_simulated(result: "Result", options: dict[str, Any]) -> None:
 
 def _read_manifests(options: dict[str, Any]) -> "tuple[list[Any], list[Chart]]":
     """Return the objects, and the charts among their sources, which last until the command ends."""
-    from kube_actors.chaos import Chart
-    from kube_actors.client import read_manifest
-    from kube_actors.operators.deployment import (
+    from kube_actors.campaign.charts import (
         find_chart,
         is_rendered,
         render_each,
         with_dependencies,
     )
+    from kube_actors.chaos import Chart
+    from kube_actors.client import read_manifest
 
     paths, values, settings = options["filename"], options["values"], options["set"]
     if (values or settings) and not any(map(find_chart, paths)):

@@ -2,28 +2,27 @@
 
 ``read_deployment`` renders it, finds the operator's workload and makes its webhooks' certificates.
 During a run, ``Pod`` gives the operator its container's environment, arguments and volumes, and
-routes its admission and conversion webhooks to it. Images, init containers and sidecars are not
-run.
+routes its admission and conversion webhooks to it.
 """
 
+from kube_actors.campaign.charts import (
+    default_values,
+    defined_kinds,
+    find_chart,
+    is_hook_workload,
+    is_rendered,
+    render,
+    render_each,
+    with_dependencies,
+)
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
-from kube_actors.operators.deployment.dependencies import with_dependencies
 from kube_actors.operators.deployment.deployment import (
     AmbiguousWorkload,
     Deployment,
     read_deployment,
     with_namespaces,
 )
-from kube_actors.operators.deployment.hooks import is_hook_workload
 from kube_actors.operators.deployment.pod import Pod
-from kube_actors.operators.deployment.rendering import (
-    default_values,
-    defined_kinds,
-    find_chart,
-    is_rendered,
-    render,
-    render_each,
-)
 from kube_actors.operators.deployment.values import setting_value
 
 __all__ = [

@@ -11,9 +11,9 @@ from attrs import evolve, field, frozen
 
 from kube_actors.api import BUILTIN, Kind, Object
 from kube_actors.api.schema import validate_structure
+from kube_actors.campaign.charts import find_chart, in_install_order, render
 from kube_actors.operators.deployment.certificates import client_configs, make_certificates
 from kube_actors.operators.deployment.placeholders import fill_placeholders
-from kube_actors.operators.deployment.rendering import find_chart, in_install_order, render
 from kube_actors.operators.deployment.volumes import move_shared_tmp
 from kube_actors.operators.deployment.webhooks import drop_foreign_webhooks
 from kube_actors.operators.runners import given_arguments

@@ -11,11 +11,11 @@ from attrs import frozen
 
 from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
+from kube_actors.campaign.charts.dependencies import with_dependencies
+from kube_actors.campaign.charts.hooks import is_hook_workload, is_install_hook, is_installed
+from kube_actors.campaign.charts.renderers import rendered_objects, renderer_output
+from kube_actors.campaign.charts.values_files import values_option
 from kube_actors.client import objects_of
-from kube_actors.operators.deployment.dependencies import with_dependencies
-from kube_actors.operators.deployment.hooks import is_hook_workload, is_install_hook, is_installed
-from kube_actors.operators.deployment.renderers import rendered_objects, renderer_output
-from kube_actors.operators.deployment.values_files import values_option
 from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
@@ -164,7 +164,7 @@ class _Template:
         self, arguments: Sequence[str], known: Sequence[Object], stored: Sequence[Object] | None
     ) -> list[Object]:
         """Render against an API server with the kinds of the ``known`` CRDs, and any ``stored``."""
-        from kube_actors.operators.deployment.empty_cluster import contents, discovery, serving
+        from kube_actors.campaign.charts.empty_cluster import contents, discovery, serving
 
         resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
         resources += [(*p, f"{p[1].lower()}s") for obj in known for p in defined_kinds(obj)]

@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kube_actors.operators.deployment.renderers import renderer_output
+from kube_actors.campaign.charts.renderers import renderer_output
 from kube_actors.serialization import parse_document, read_document
 
 _LOCAL = "file://"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kube_actors.api import Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
-from kube_actors.campaign import helm_environment
+from kube_actors.campaign.helm import helm_environment
 from kube_actors.host import run_child
 
 _TIMEOUT_S = 120

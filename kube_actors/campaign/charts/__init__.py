@@ -1,0 +1,25 @@
+"""Renders a Helm chart, a kustomization or plain manifests, for ``chaos run`` and ``test``."""
+
+from kube_actors.campaign.charts.dependencies import with_dependencies
+from kube_actors.campaign.charts.hooks import is_hook_workload
+from kube_actors.campaign.charts.rendering import (
+    default_values,
+    defined_kinds,
+    find_chart,
+    in_install_order,
+    is_rendered,
+    render,
+    render_each,
+)
+
+__all__ = [
+    "default_values",
+    "defined_kinds",
+    "find_chart",
+    "in_install_order",
+    "is_hook_workload",
+    "is_rendered",
+    "render",
+    "render_each",
+    "with_dependencies",
+]
