@@ -1,4 +1,7 @@
-"""Renders a Helm chart, a kustomization or plain manifests, for ``chaos run`` and ``test``."""
+"""Renders a Helm chart, a kustomization or plain manifests, for ``chaos run`` and ``test``.
+
+Helm runs against an empty cluster with fixed answers, and builds a chart's dependencies in a copy.
+"""
 
 from kube_actors.campaign.charts.dependencies import with_dependencies
 from kube_actors.campaign.charts.hooks import is_hook_workload

@@ -96,9 +96,7 @@ def search(
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - verdict.covered}:
-                verdict.notes.append(notes.POINT_NOT_REACHED)
-                plans = _plans(test, verdict, (), True, option)
-                runs.make([plan for plan in plans if plan.faults[0].fault in unreached], budget)
+                runs.try_everywhere(unreached, option, budget)
             # A fix may remove every request that the fault could hit, and its test must then pass.
             wanted_faults = verdict.runs > 1
         else:
@@ -265,6 +263,12 @@ class _Runs:
                 self._progress(verdict, planned)
         if limits.reached is Limit.TIME:
             verdict.notes.append(notes.stopped_early(Limit.TIME))
+
+    def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> None:
+        """Inject faults at all of their points, since the chosen points were not reached."""
+        self._verdict.notes.append(notes.POINT_NOT_REACHED)
+        plans = _plans(self._test, self._verdict, (), True, option)
+        self.make([plan for plan in plans if plan.faults[0].fault in faults], budget)
 
     def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
         """Take ``count`` plans from the queue."""
