@@ -106,11 +106,11 @@ def test_an_ordinary_user_finds_a_bug_that_needs_a_crash(home: Path, is_mended: 
     user = as_user(home, has_subordinate_ids=not is_mended)
     user += ["env", f"KUBE_ACTORS_IMAGES={home}/store"]
     options = ("--example=../sample.yaml", f"--env=MENDED={'1' * is_mended}", *CRASH)
-    code, output = search(*options, user=user)
+    code, output = search(*options, *["--operator-image"] * is_mended, user=user)
     assert code == (0 if is_mended else 1), output
-    assert "--operator-image  # there is no source to run" in output
     assert "simulated" not in output
     if not is_mended:
+        assert "--operator-image  # there is no source to run" in output
         assert "final-state: pods default/a: there are 0, not 1" in output
         assert re.search("kube-actors test --operator-image .*--runtime oci.* --inject", output)
 

@@ -237,13 +237,18 @@ def test(
         echo(*f"error: {error}".splitlines(), err=True)
         sys.exit(2)
     except (ValueError, OSError) as error:
-        raise click.UsageError(str(error)) from None
+        raise click.UsageError(_with_advice(str(error))) from None
     finally:
         shown.finish(campaign)
     suggest_stand_ins(shown.verdict.fault_free, has_stand_ins=bool(test.stand_ins or test.images))
     if shown.verdict.findings:
         sys.exit(1)
     sys.exit(0 if shown.verdict.passed else 2)
+
+
+def _with_advice(error: str) -> str:
+    lacks_crd = "the server doesn't have a resource type" in error
+    return f"{error}: if the manifests lack its CRD, give that with --setup" if lacks_crd else error
 
 
 def _search(said: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any]:

@@ -96,8 +96,7 @@ class Pod:
         }
         services = (await self._client.list("services", metadata["namespace"]))["items"]
         # The runner sets the variables that lead to the API server.
-        linked = tuple(svc for svc in services if svc["metadata"]["name"] != "kubernetes")
-        self._services = linked
+        self._services = tuple(svc for svc in services if svc["metadata"]["name"] != "kubernetes")
         if isinstance(self._operator, OperatorImage):
             containers = StandalonePod(pod, self._operator.image_ids, self._stage.token)
             self._stage = evolve(self._stage, pod=containers)
@@ -120,7 +119,7 @@ class Pod:
             "KUBERNETES_SERVICE_PORT",
         )
         env = {name: value for name, value in env.items() if name not in excluded}
-        own = (svc for svc in linked if selects(svc, pod))
+        own = (svc for svc in self._services if selects(svc, pod))
         ports = [port["targetPort"] for svc in own for port in svc["spec"].get("ports") or ()]
         uses_443 = 443 in ports or bool(re.search(r"\b443\b", str(pod["spec"]["containers"])))
         self._stage = evolve(

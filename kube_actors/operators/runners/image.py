@@ -46,6 +46,7 @@ class OperatorImage(Command):
         self.image_ids: dict[str, str] = {}
         self._remarks: list[str] = []
 
+    @checked
     def of_pod(self, pod: Object) -> "OperatorImage":
         """Fetch the pod's images, and return the operator that runs them. Raises ValueError."""
         if obstacle := NAMESPACES.obstacle() or NETWORK_NAMESPACES.obstacle():
