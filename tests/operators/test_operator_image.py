@@ -70,7 +70,7 @@ def home(manager: bytes, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 def search(*options: str, user: Any = ()) -> tuple[int, str]:
     command = [*user, sys.executable, "-m", "kube_actors", "test", "--from=../chart", "--no-cache"]
-    command += ["--runtime=oci", "--schedules=1", "--settle=20", *options]
+    command += ["--schedules=1", "--settle=20", *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     return done.returncode, done.stderr + done.stdout
 
@@ -106,7 +106,7 @@ def test_an_ordinary_user_finds_a_bug_that_needs_a_crash(home: Path, is_mended: 
     user = as_user(home, has_subordinate_ids=not is_mended)
     user += ["env", f"KUBE_ACTORS_IMAGES={home}/store"]
     options = ("--example=../sample.yaml", f"--env=MENDED={'1' * is_mended}", *CRASH)
-    code, output = search(*options, *["--operator-image"] * is_mended, user=user)
+    code, output = search(*options, "--operator-image" if is_mended else "--runtime=oci", user=user)
     assert code == (0 if is_mended else 1), output
     assert "simulated" not in output
     if not is_mended:
@@ -116,12 +116,12 @@ def test_an_ordinary_user_finds_a_bug_that_needs_a_crash(home: Path, is_mended: 
 
 
 def test_the_charts_sample_is_tested_although_the_image_of_its_pod_is_missing() -> None:
-    code, output = search("--scenario=steps", "--runs=0", "--set=sidecar=absent:1")
+    code, output = search("--runtime=oci", "--scenario=steps", "--runs=0", "--set=sidecar=none:1")
     assert code == 0, output
     assert "apply widget/offered" in output
     assert "the image never-built:1 of the pod offered cannot be had" in output
     assert "all pods but the operator's are simulated" in output
-    assert "the sidecar proxy is not run, as the image absent:1 cannot be had" in output
+    assert "the sidecar proxy is not run, as the image none:1 cannot be had" in output
 
 
 def test_a_crd_that_the_chart_lacks_is_named_and_not_made_up() -> None:
