@@ -61,6 +61,7 @@ ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
+    "kube_actors/node/runtimes/process/sandbox/launcher/pod.py": {"time.sleep"},
     # Skipped time is the machine's time plus an offset.
     "kube_actors/host/time_skipping/counter_rate.py": {"time.sleep"},
     "kube_actors/host/time_skipping/cycle_counter.py": {"time.sleep"},

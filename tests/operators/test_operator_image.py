@@ -120,7 +120,7 @@ def test_the_charts_sample_is_tested_although_the_image_of_its_pod_is_missing() 
     assert code == 0, output
     assert "apply widget/offered" in output
     assert "the image never-built:1 of the pod offered cannot be had" in output
-    assert "all pods but the operator's are simulated" in output
+    assert "all pods but the operator's are simulated" in output.partition("\nverdict: ")[2]
     assert "the sidecar proxy is not run, as the image none:1 cannot be had" in output
 
 

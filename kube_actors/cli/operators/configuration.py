@@ -16,6 +16,7 @@ from click.core import ParameterSource
 from kube_actors.cli.flags import together
 from kube_actors.cli.operators.deployment import make_deployment
 from kube_actors.cli.operators.once import RESULTS, once
+from kube_actors.cli.operators.results import NOT_MEASURED
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.stand_ins import fetch_images_of
 from kube_actors.cli.output import echo
@@ -180,10 +181,8 @@ class ConfiguredCommand(SectionedCommand):
             echo(f"warning: {error.message}", f"warning: {_SIMULATED}", err=True)
         ctx.params = options | {"runtime": None}
         ctx.set_parameter_source("runtime", ParameterSource.DEFAULT)
-        try:
-            return super().invoke(ctx)
-        finally:
-            echo(f"note: {_SIMULATED}", err=True)
+        ctx.meta[NOT_MEASURED] = [f"not measured: the real pods: {_SIMULATED}"]
+        return super().invoke(ctx)
 
 
 def _lacks_image(error: click.UsageError) -> bool:

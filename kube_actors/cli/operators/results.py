@@ -19,6 +19,8 @@ from kube_actors.cli.progress import ProgressBar
 if TYPE_CHECKING:
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
+NOT_MEASURED = "kube_actors.not_measured"
+"""The key in ``Context.meta`` for lines on what the command had to leave out before its search."""
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
 _NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
 _TESTS_HEADER = "# Regression tests of `kube-actors test`: each fails until its finding is fixed.\n"
@@ -79,7 +81,9 @@ class SearchOutput:
             warnings=list(map(self._with_commands, self.verdict.warnings)),
             accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
-        not_measured = verdict.not_measured
+        left_out = self._context.meta.get(NOT_MEASURED, [])
+        verdict.notes = [*verdict.notes, *left_out]
+        not_measured = [*verdict.not_measured, *left_out]
         echo(verdict.headline, *(line for line in verdict.coverage if line not in not_measured))
         if (test := verdict.test) and self.is_complete:
             has_stand_ins = bool(test.stand_ins or test.images)
