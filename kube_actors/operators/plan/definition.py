@@ -15,7 +15,7 @@ from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.plan.injection_points import FAULTS
 from kube_actors.operators.plan.real_images import VARYING_FIELDS, check_runtime, unscheduled
-from kube_actors.operators.plan.steps import Step, apply_step, parse_steps
+from kube_actors.operators.plan.steps import Step, example_step, parse_steps
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES, fields_of, given_forms
 from kube_actors.operators.runners import (
     Operator,
@@ -176,7 +176,7 @@ class OperatorTest:
         definitions = [obj for obj in objects if obj["kind"] == "CustomResourceDefinition"]
         groups = {crd.get("spec", {}).get("group") for crd in definitions}
         custom = [obj for obj in objects if _group(obj) in groups or has_custom_group(obj)]
-        self.example = None if example is None else _read_argument("example", apply_step, example)
+        self.example = None if example is None else _read_argument("example", example_step, example)
         if steps or self.example:
             # Those of the deployment configure the operator, which may read them as it starts.
             custom = [obj for obj in custom if obj not in installed]

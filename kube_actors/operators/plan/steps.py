@@ -183,6 +183,18 @@ def apply_step(value: Any) -> Step:
     return Step(f"apply {_names(objects)}", objects)
 
 
+def example_step(value: Any) -> Step:
+    """Return the step that applies an example. A ``generateName`` becomes a name, for updates."""
+
+    def named(obj: Object) -> Object:
+        metadata = obj.get("metadata") or {}
+        if metadata.get("name") or not (prefix := metadata.get("generateName")):
+            return obj
+        return obj | {"metadata": metadata | {"name": f"{prefix}example"}}
+
+    return apply_step([named(obj) for obj in objects_of(value)])
+
+
 def _names(objects: Iterable[Object]) -> str:
     return ", ".join(
         f"{obj['kind'].lower()}/{(obj.get('metadata') or {}).get('name', '')}" for obj in objects

@@ -6,6 +6,7 @@ import pytest
 
 from kube_actors.client.remote import connect
 from kube_actors.operators import OperatorTest, Program, search_scenarios
+from tests.operators.never_run import never_run
 from tests.operators.widgets import CRD, widget
 
 
@@ -76,3 +77,9 @@ def test_runs_without_any_work_are_not_measured():
     verdict = search_update(lambda spec, is_new: spec, works=False)
     assert "wrote nothing that could be compared" in verdict.not_measured[0]
     assert "path-independence" not in verdict.evidence.checked
+
+
+def test_an_example_with_a_generated_name_gets_one_that_updates_can_use():
+    example = widget(size=3) | {"metadata": {"generateName": "job-"}}
+    test = OperatorTest(never_run(), setup=CRD, example=example)
+    assert test.example.text == "apply widget/job-example"
