@@ -43,5 +43,4 @@ RUN_HISTORY = FileKind(
     "the history of a chaos run", rb"\{:index 0, :time -?\d+, :process \d+, :type :invoke, :f "
 )
 LOG_DIGESTS = FileKind("a list of logs", rb"# The logs that kube-actors wrote")
-PYTEST_TESTS = FileKind("generated pytest tests", rb"# Regression tests of `kube-actors test`")
 AUDIT_LOG = FileKind("an audit log", rb'.*"auditID"')

@@ -1,6 +1,5 @@
 """The output of ``kube-actors test``: its progress, its verdict, and commands that replay a run."""
 
-import hashlib
 import math
 import shlex
 from collections.abc import Iterator
@@ -23,7 +22,6 @@ NOT_MEASURED = "kube_actors.not_measured"
 """The key in ``Context.meta`` for lines on what the command had to leave out before its search."""
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
 _NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
-_TESTS_HEADER = "# Regression tests of `kube-actors test`: each fails until its finding is fixed.\n"
 
 
 class SearchOutput:
@@ -112,19 +110,15 @@ class SearchOutput:
     def _write_files(self, verdict: "Verdict", report: Path | None) -> Iterator[str]:
         """Write the report and the pytest tests of the findings; yield a line for each file."""
         from kube_actors import operators
-        from kube_actors.serialization import make_private_directory, output_kinds, write_attachment
+        from kube_actors.operators.report import write_regression_tests
 
         if report:
             title = operators.operator_name(verdict.test) if verdict.test else "operator"
             page = operators.write_report(verdict, report, title, is_complete=self.is_complete)
             yield f"report: {page}"
         if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
-            name = f"test_{hashlib.sha256(tests.encode()).hexdigest()[:8]}.py"
-            path = report / "regression_tests.py" if report else operators.default_cache() / name
             try:
-                if not report:
-                    make_private_directory(path.parent)
-                path = write_attachment(path, _TESTS_HEADER + tests, output_kinds.PYTEST_TESTS)
+                path = write_regression_tests(tests, report, operators.default_cache())
             except OSError as error:
                 yield f"pytest tests: not written ({error}); --report DIRECTORY writes them there"
             else:

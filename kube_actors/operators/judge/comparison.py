@@ -8,6 +8,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
+from operator import or_
 
 import attrs
 from attrs import Factory, evolve, frozen
@@ -16,10 +17,17 @@ from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
 from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.bookkeeping import incomparable_results
+from kube_actors.operators.judge.constants import (
+    VaryingLines,
+    constant_values,
+    lines_of,
+    varying_lines,
+)
 from kube_actors.operators.judge.copies import Copies, diverged_copies, find_copies
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.patterns import is_insisted_on
+from kube_actors.operators.judge.passwords import lost_passwords
+from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.view import RULES, View, is_compared
 from kube_actors.operators.record import (
@@ -54,11 +62,13 @@ class Mask:
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
         standing: The aliases of objects that it creates for itself, with no step taken.
-        given: The values in the user's manifests. No run issued them, so they are compared.
+        given: The times and UUIDs in the user's manifests, and those that every fault-free run
+            writes. No run issued them, so they are compared.
         copies: The fields that share a generated value. It is masked, but they must agree.
         lists: How the histories outside a status vary without faults.
         reported: Fields, in the form of ``learned``, that are wrong without any fault, or that
             depend on the way to the spec. No fault is to blame for them.
+        varying_lines: For a ``learned`` text that also has constant lines, which lines vary.
     """
 
     ignored: tuple[str, ...] = ()
@@ -71,6 +81,7 @@ class Mask:
     copies: Copies = attrs.field(default=frozenset(), kw_only=True)
     lists: Lists = attrs.field(factory=Lists, kw_only=True)
     reported: frozenset[str] = attrs.field(default=frozenset(), kw_only=True)
+    varying_lines: VaryingLines = attrs.field(factory=dict, kw_only=True, hash=False)
 
     taught = OldAttribute()
 
@@ -78,7 +89,7 @@ class Mask:
         """Return a mask under which these fault-free runs end in the same state."""
         records = (one, other, *more)
         mask = self.learn_volatile(records)
-        return mask.hide(mask.variations(records))
+        return mask.hide(mask.variations(records), records)
 
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
         """Add generated names and map keys, the fields that a timer keeps changing, and copies."""
@@ -86,6 +97,7 @@ class Mask:
         mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
         if len(records) == 1:
             return mask
+        mask = evolve(mask, given=mask.given | constant_values(records))
         lists = mask.lists.learn(records, mask.names, mask.given)
         mask = evolve(mask, copies=find_copies(records, mask.names), lists=lists)
         return mask.hide(_generated_keys(mask.variations(records)))
@@ -105,10 +117,27 @@ class Mask:
         """Check whether an object is one that outlives the user's objects without faults too."""
         return key.resource in self.leaks or self.names.aliases(state, [key])[key] in self.standing
 
-    def hide(self, fields: Collection[tuple[Key, str]]) -> "Mask":
-        """Return a mask that also ignores ``fields``, given as (object alias, field path)."""
-        hidden = (f"{k} {path}" for k, path in fields if not is_insisted_on(k, path, self.ignored))
-        return evolve(self, learned=self.learned.union(hidden))
+    def hide(self, fields: Collection[tuple[Key, str]], records: Sequence[Record] = ()) -> "Mask":
+        """Return a mask that also ignores ``fields``, given as (object alias, field path).
+
+        The lines of a text on which all ``records`` agree are still compared.
+        """
+        hidden = [field for field in fields if not is_insisted_on(*field, self.ignored)]
+        unlearned = evolve(self, learned=frozenset())
+        resources = {key.resource for key, _ in hidden}
+        ends = Comparison(unlearned, records, resources).final_states(RULES) if records else []
+        lines = dict(self.varying_lines)
+        for key, path in hidden:
+            texts = [
+                lines_of(end[key][0].get(path, "") if len(end[key]) == 1 else "", run.secret_lines)
+                for end, run in zip(ends, records, strict=True)
+            ]
+            varies, known = varying_lines(texts), lines.get(f"{key} {path}")
+            if known is not None:
+                varies = tuple(map(or_, varies, known)) if len(varies) == len(known) else ()
+            lines[f"{key} {path}"] = varies
+        learned = self.learned.union(f"{key} {path}" for key, path in hidden)
+        return evolve(self, learned=learned, varying_lines=lines)
 
     def with_reported(self, fields: Iterable[tuple[Key, str]]) -> "Mask":
         """Return a mask that also has these fields among the ``reported``."""
@@ -168,11 +197,15 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield what is wrong among masked values: copies that differ, and repeated entries."""
+        """Yield what is wrong among masked values: unequal copies, repeats and empty passwords."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
         )
+        for difference in lost_passwords(record, expected, self.names):
+            is_masked = f"{difference.key} {difference.path}" in self.learned - self.reported
+            if is_masked and not is_ignored(*difference[:2], self.ignored):
+                yield difference
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
         """Describe the first of the ``differences``; "" if there is none."""

@@ -60,7 +60,8 @@ class Comparison:
         """
         states = []
         for record, orphaned in zip(self._records, self._orphans, strict=True):
-            view = View(self._mask, record.end, self._histories, rules, clock_of(record.end))
+            clock_s, lines = clock_of(record.end), record.secret_lines
+            view = View(self._mask, record.end, self._histories, rules, clock_s, lines)
             by_alias: dict[Key, list[Fields]] = defaultdict(list)
             for key, obj in record.end.items():
                 alias = view.aliases[key]

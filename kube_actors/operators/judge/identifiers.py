@@ -25,6 +25,7 @@ _KINDS: Final[Mapping[Flaw | IncidentType, str]] = {
     Flaw.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
     Flaw.DIFFERENCE: "{difference}",
     Flaw.REPLACED_PASSWORD: "{difference}",
+    Flaw.REGENERATED_VALUE: "update {difference}",
     Flaw.LEAK: "{s.key} is still there after the user deleted everything",
     Flaw.LOSS: "{s.key} was deleted 0 times, not 0: what it held is lost",
     Flaw.UNMET_GOALS: "{goals}",

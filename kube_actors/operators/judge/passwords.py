@@ -1,35 +1,65 @@
-"""Passwords that a restart replaces, which locks out whoever has read them. Pure."""
+"""Passwords that are replaced or lost, which locks out whoever has read them. Pure."""
 
 import re
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.record import Change, Difference, Key, Record, Started, is_custom
+from kube_actors.operators.record import Change, Difference, Key, Record, Started, digest, is_custom
 
 _CERTIFICATE = re.compile(r"(?i)(^|[-_.])(crt|cert|certificate|pem|p12|jks|csr)$|cert\.pem$")
 _PRIVATE_KEY = re.compile(r"(?i)[-_.]key$|^key$")
+_SECRETS, _EMPTY = ("", "secrets"), digest(b"")
 
 
-def replaced_passwords(record: Record, names: Names) -> Iterator[tuple[Difference, bool]]:
-    """Yield each replaced password of a user's resource, and whether a restart preceded that.
+class Replacement(NamedTuple):
+    """A new value of a password, in a later step than the old value, which a user could read."""
 
-    The restart must come in a later step than the old value, so a user had time to read the value.
-    """
+    difference: Difference
+    is_after_restart: bool
+
+    @property
+    def field(self) -> str:
+        """The field in the form of ``Mask.learned``."""
+        return f"{self.difference.key} {self.difference.path}"
+
+
+def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
+    """Yield each replacement of a password in the Secret of a user's resource."""
     aliases: dict[Key, Key] = {}
     values: dict[tuple[Key, str], tuple[str, int]] = {}
     start_step = 0
     for _, step, event in record.moments:
         if isinstance(event, Started):
             start_step = step
-        if not (isinstance(event, Change) and event.key[:2] == ("", "secrets") and event.after):
+        if not (isinstance(event, Change) and event.key[:2] == _SECRETS and event.after):
             continue
         aliases = aliases or names.aliases(record.objects)
         for name, value in _passwords(event):
             field = aliases[event.key], name
             old, old_step = values.setdefault(field, (value, step))
-            if old != value and (old_step > 0 or _has_custom_owner(event)):
-                yield Difference(field[0], f".data.{name}", value, old), start_step > old_step
-                values[field] = value, step
+            if old == value:
+                continue
+            values[field] = value, step
+            if step > old_step and old != _EMPTY and (old_step > 0 or _has_custom_owner(event)):
+                difference = Difference(field[0], f".data.{name}", value, old)
+                yield Replacement(difference, start_step > old_step)
+
+
+def lost_passwords(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
+    """Yield the values that a Secret lacks or has empty at the end, unlike in ``expected``."""
+    actual, usual = (_secret_data(run, names) for run in (record, expected))
+    for key in sorted(actual.keys() & usual.keys()):
+        for name, value in usual[key].items():
+            if value != _EMPTY and actual[key].get(name, _EMPTY) == _EMPTY:
+                yield Difference(key, f".data.{name}", "" if name in actual[key] else None, value)
+
+
+def _secret_data(record: Record, names: Names) -> dict[Key, dict[str, str]]:
+    """Return the data of the Secrets that have a fixed name."""
+    keys = [key for key in record.end if key[:2] == _SECRETS]
+    aliases = names.aliases(record.end, keys)
+    return {key: record.end[key].get("data") or {} for key in keys if aliases[key] == key}
 
 
 def _passwords(change: Change) -> Iterator[tuple[str, str]]:

@@ -148,16 +148,22 @@ class Expectations:
         differences = self.mask.learn_volatile([before]).compare(evolve(record, end=state), before)
         if not differences:
             return
-        replaced = {each[:2] for each, _ in replaced_passwords(record, self.mask.names)}
+        replaced = {each.difference[:2] for each in replaced_passwords(record, self.mask.names)}
         passwords = [each for each in differences if each[:2] in replaced]
         kind = Flaw.REPLACED_PASSWORD if passwords else Flaw.DIFFERENCE
         yield Symptom("idempotent", kind, differences=tuple(passwords or differences))
 
     def _replaced_under_faults(self, record: Record, fault_free: Record) -> Iterator[Symptom]:
-        """Find a password that changes after a restart, and never does without faults."""
-        names = self.mask.names
-        for difference, is_after_restart in replaced_passwords(record, names):
-            usual = (each[:2] for each, _ in replaced_passwords(fault_free, names))
-            is_wanted = is_after_restart and not is_ignored(*difference[:2], self.mask.ignored)
-            if is_wanted and difference[:2] not in usual:
+        """Find a password that changes under a fault, and never does without faults.
+
+        Without a restart, only a masked value counts: ``final-state`` compares the others.
+        """
+        mask = self.mask
+        for replacement in replaced_passwords(record, mask.names):
+            difference, field = replacement.difference, replacement.field
+            is_usual = any(
+                each.field == field for each in replaced_passwords(fault_free, mask.names)
+            )
+            is_suspect = replacement.is_after_restart or field in mask.learned
+            if is_suspect and not (is_usual or is_ignored(*difference[:2], mask.ignored)):
                 yield Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(difference,))

@@ -9,9 +9,12 @@ from collections.abc import Collection, Iterator, Sequence
 
 from attrs import evolve
 
+from kube_actors.campaign import Exempted
 from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.comparison import Mask
+from kube_actors.operators.judge.exemptions import VARIES
 from kube_actors.operators.judge.goal import unfinished_work
+from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.symptoms import Flaw, Symptom, symptom_of
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.record import WARNINGS, Key, Record, failures, is_custom, written
@@ -25,7 +28,7 @@ def learn_variations(mask: Mask, runs: Sequence[Record]) -> tuple[Mask, Variatio
     mask = mask.learn_volatile(runs)
     varying = mask.variations(runs)
     racy = {field: values for field, values in varying.items() if _has_few_outcomes(field, values)}
-    mask = mask.hide(varying.keys() - racy.keys())
+    mask = mask.hide(varying.keys() - racy.keys(), runs)
     # No mask hides the number of orphans, or a field that the user insists on.
     unmasked = mask.variations(runs) if len(racy) < len(varying) else racy
     return mask, {field: values for field, values in unmasked.items() if len(set(values[1:])) > 1}
@@ -67,6 +70,12 @@ def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
     """Yield a run's symptoms. A failure of a later run is a race, since the first run passed."""
     for name, violation in record.violations.items():
         yield evolve(symptom_of(violation), is_race=not is_first and name not in WARNINGS)
+
+
+def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
+    """Excuse a replaced password, if a fault-free run that lasts as long replaces it too."""
+    fields = {each.difference[:2] for each in replaced_passwords(long_run, mask.names)}
+    return [symptom.exempted_as(VARIES)] if symptom.differences[0][:2] in fields else []
 
 
 def doubted_images(record: Record, without: Collection[str]) -> Iterator[Symptom]:

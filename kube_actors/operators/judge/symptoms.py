@@ -28,6 +28,7 @@ class Flaw(Enum):
     STUCK_DELETION = auto()
     DIFFERENCE = auto()
     REPLACED_PASSWORD = auto()
+    REGENERATED_VALUE = auto()
     LEAK = auto()
     LOSS = auto()
     UNMET_GOALS = auto()

@@ -26,7 +26,9 @@ from kube_actors.operators.judge.goal import (
     unmet_goals,
     wrote_recently,
 )
+from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.judge.paths import ORACLE, compare_paths, exempted_paths, has_consumed
+from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.symptoms import Doubt, Flaw, Ruling, Symptom, symptom_of
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step
@@ -168,7 +170,18 @@ class TwoWays:
             return Ruling(differs, False, exempted)
         if (stuck := self._missed_goal()) and not has_consumed(self.changed, self.direct):
             return Ruling(Symptom(ORACLE, Flaw.UPDATE_STUCK, goals=(stuck,)), False, exempted)
-        return Ruling(differs if doubtful else None, True, exempted)
+        return Ruling(differs if doubtful else self._regenerated(mask), True, exempted)
+
+    def _regenerated(self, mask: Mask) -> Symptom | None:
+        """Find a Secret's value that is masked as generated, and that an update generates anew."""
+        if any(step.deleted for step in self.steps):
+            return None
+        for replacement in replaced_passwords(self.changed, mask.names):
+            difference, field = replacement.difference, replacement.field
+            is_generated = field in mask.learned and not mask.varying_lines.get(field)
+            if is_generated and not is_ignored(*difference[:2], mask.ignored):
+                return Symptom("idempotent", Flaw.REGENERATED_VALUE, differences=(difference,))
+        return None
 
     def doubt(self, symptom: Symptom) -> Ruling | None:
         """Return a warning in place of a confirmed finding, if these runs give reason for that."""

@@ -1,12 +1,13 @@
 """One run's objects as flat fields, without what a mask ignores. Pure."""
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Protocol
 
 from kube_actors.api import Object
 from kube_actors.campaign import Exemption
 from kube_actors.operators.judge.bookkeeping import is_redundant
+from kube_actors.operators.judge.constants import VaryingLines, lines_of
 from kube_actors.operators.judge.exemptions import (
     BOOKKEEPING,
     HISTORY,
@@ -19,7 +20,7 @@ from kube_actors.operators.judge.exemptions import (
 )
 from kube_actors.operators.judge.histories import Histories, is_log
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.patterns import is_ignored
+from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.provenance import is_assigned
 from kube_actors.operators.record import (
     Fields,
@@ -54,6 +55,10 @@ class Masking(Protocol):
         """The fields that vary without faults."""
 
     @property
+    def varying_lines(self) -> VaryingLines:
+        """The lines that vary, in those ``learned`` fields that also have constant lines."""
+
+    @property
     def reported(self) -> frozenset[str]:
         """The fields for which no fault is to blame."""
 
@@ -71,7 +76,10 @@ class Masking(Protocol):
 
 
 class View:
-    """One run's objects, without the names and fields that a ``Mask`` ignores."""
+    """One run's objects, without the names and fields that a ``Mask`` ignores.
+
+    With the run's ``secret_lines``, a text that varies keeps its constant lines.
+    """
 
     def __init__(
         self,
@@ -80,7 +88,9 @@ class View:
         histories: Histories | None = None,
         rules: Collection[Exemption] = RULES,
         clock_s: int | None = None,
+        secret_lines: Mapping[str, Sequence[str]] | None = None,
     ) -> None:
+        self._secret_lines = secret_lines
         self._mask = mask
         self._clock_s = clock_s
         self._hides_issued = ISSUED in rules
@@ -110,18 +120,32 @@ class View:
         alias = self.aliases[key]
         normal = self._normalize(obj, key.resource, "")
         ignored = mask.ignored if self._hides_ignored else ()
+        is_overridden = any(pattern.startswith("!") for pattern in mask.ignored)
+        unmasked = dict(fields_of(obj)) if is_overridden else {}
         compared = {}
         for path, value in sorted(fields_of(normal), key=lambda field: field[0]):
-            if self._hides_issued and is_assigned(key, path):
+            if path in unmasked and is_insisted_on(key, path, mask.ignored):
+                value = unmasked[path]
+            elif self._hides_issued and is_assigned(key, path):
                 continue
             if self._hides_bookkeeping and is_redundant(path):
                 continue
             field = f"{alias} {path}"
-            if self._hides_varying and (field in mask.learned or field.startswith(self._maps)):
+            varies = self._hides_varying and (field in mask.learned or field.startswith(self._maps))
+            if varies and (value := self._constant_lines(field, value)) is None:
                 continue
             if not (field in self._reported or is_ignored(key, path, ignored)):
                 compared[path] = value
         return compared
+
+    def _constant_lines(self, field: str, value: Any) -> str | None:
+        """Return what is compared of a field that varies, if anything is."""
+        if self._secret_lines is None or not (varies := self._mask.varying_lines.get(field)):
+            return None
+        lines = lines_of(value, self._secret_lines)
+        if len(lines) != len(varies):
+            return f"({len(lines)} lines)"
+        return "\n".join("*" if varies[index] else line for index, line in enumerate(lines))
 
     def _normalize(self, value: Any, resource: str, path: str) -> Any:
         """Replace volatile values with ``*``, and sort the lists whose order has no meaning."""

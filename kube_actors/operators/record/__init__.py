@@ -43,7 +43,13 @@ from kube_actors.operators.record.incidents import (
     IncidentType,
     SecretValue,
 )
-from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, clock_of, unix_seconds
+from kube_actors.operators.record.instants import (
+    NEAR_S,
+    UNIX_TIME,
+    clock_of,
+    instant_of,
+    unix_seconds,
+)
 from kube_actors.operators.record.logs import (
     LoggedError,
     error_signatures,
@@ -81,6 +87,7 @@ from kube_actors.operators.record.record import (
     is_successful_write,
     is_write,
     key_of,
+    line_digests,
     mask_volatile,
     reactions,
     redact_secret,
@@ -89,6 +96,8 @@ from kube_actors.operators.record.record import (
 from kube_actors.operators.record.spellings import with_spellings
 
 __all__ = [
+    "line_digests",
+    "instant_of",
     "NEAR_S",
     "UNIX_TIME",
     "clock_of",

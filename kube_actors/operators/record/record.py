@@ -26,7 +26,7 @@ INVARIANTS: Mapping[str, str] = {
     "drift": "the operator repairs its objects if someone deletes or edits them",
     "no-loss": "the operator deletes no surviving object more often than without faults",
     "quiescence": "the operator stops writing when nothing changes",
-    "idempotent": "a restarted operator changes nothing",
+    "idempotent": "a restarted operator changes nothing, and no fault replaces a password",
     "finalizers": "deleted objects disappear",
     "no-leak": "the objects created for an owner are deleted with it",
     "no-secret-logged": "no value of a Secret is in the operator's output",
@@ -139,6 +139,14 @@ def redact_secret(
     }
 
 
+def line_digests(value: bytes, given: Collection[str]) -> tuple[str, ...]:
+    """Return a hash for each line of a Secret's value; none for a single line, or for PEM."""
+    lines = mask_volatile(value.decode(errors="replace"), given).split("\n")
+    if len(lines) == 1 or b"-----BEGIN " in value:
+        return ()
+    return tuple(line and digest(line.encode()) for line in lines)
+
+
 def is_write(line: Traced) -> bool:
     """Return True for a write request that got a response, except on Events and Leases."""
     return line.verb in WRITES and bool(line.code) and line.resource not in NOISE
@@ -242,6 +250,7 @@ class Record:
         pod_refusals: The times at which the operator failed to connect to a real pod or Service.
         hot_loop: Whether the run was ended because the operator repeated a request without pause.
         incidents: The observations besides ``moments``, such as the end of each wait.
+        secret_lines: The hashes of the lines of each Secret's value that has several, by its hash.
     """
 
     seed: int
@@ -268,6 +277,7 @@ class Record:
     hot_loop: bool = field(default=False, kw_only=True)
     has_coarse_jumps: bool = field(default=False, kw_only=True)
     incidents: list[Incident] = field(factory=list, kw_only=True, repr=False)
+    secret_lines: dict[str, tuple[str, ...]] = field(factory=dict, kw_only=True, repr=False)
 
     breaches = OldAttribute()
     struck = OldAttribute()

@@ -49,7 +49,8 @@ def with_spellings(values: Mapping[str, _T], text: str) -> dict[str, _T]:
             spellings = [form for form in (value, *_quoted(value, text)) if _has_word(text, form)]
         else:
             continue
-        for spelling in (*spellings, *(form for form in _base64_forms(value) if form in text)):
+        encoded = (*_base64_forms(value), *_byte_forms(value))
+        for spelling in (*spellings, *(form for form in encoded if form in text)):
             if spelling == value or spelling not in values:
                 spelled.setdefault(spelling, meaning)
     return spelled
@@ -128,6 +129,14 @@ def _character(character: str) -> str:
     elif character == " ":
         forms.append(r"\+")
     return f"(?:{'|'.join(dict.fromkeys(forms))})"
+
+
+def _byte_forms(value: str) -> Iterator[str]:
+    """Yield a value as the numbers of its bytes, as Go, Rust, Java and Node.js print those."""
+    data = value.encode()
+    for separator in (" ", ", ", ","):
+        yield separator.join(map(str, data))
+    yield from (", ".join(map(hex, data)), data.hex(), data.hex().upper(), data.hex(" "))
 
 
 def _base64_forms(value: str) -> Iterator[str]:

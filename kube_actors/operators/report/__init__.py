@@ -5,7 +5,12 @@ All of them show the same findings, and none decides anything.
 
 from kube_actors.operators.report import notes
 from kube_actors.operators.report.diagnosis import Diagnosis, diagnose, judged
-from kube_actors.operators.report.files import junit_xml, operator_name, write_report
+from kube_actors.operators.report.files import (
+    junit_xml,
+    operator_name,
+    write_regression_tests,
+    write_report,
+)
 from kube_actors.operators.report.regression import WITH_USER_IDS, regression_tests
 from kube_actors.operators.report.startup import describe_start_cause, describe_start_failure
 from kube_actors.operators.report.timeline import changed_fields
@@ -28,5 +33,6 @@ __all__ = [
     "notes",
     "operator_name",
     "regression_tests",
+    "write_regression_tests",
     "write_report",
 ]

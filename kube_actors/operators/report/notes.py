@@ -82,11 +82,11 @@ def learned_fields(mask: Mask) -> list[str]:
 
 
 def learned(mask: Mask) -> str:
-    """List the ``learned_fields``, and say how to compare such a field anyway."""
+    """List the ``learned_fields``, and say how to turn their variation into a finding."""
     if not (fields := learned_fields(mask)):
         return ""
-    override = f"--ignore '!{fields[0]}' compares it"
-    return f"varies without faults, so not compared: {abbreviate(fields, ', ')} ({override})"
+    override = f"if one must not vary, say so as in --ignore '!{fields[0]}'"
+    return f"varies without faults, so masked: {abbreviate(fields, ', ')} ({override})"
 
 
 def unmatched(pattern: str, similar: str) -> str:

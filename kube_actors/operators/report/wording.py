@@ -19,7 +19,8 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     Flaw.CRASH_LOOP: "it has ended {s.count} times, at last: {s.detail}",
     Flaw.STUCK_DELETION: "{s.key} does not go: its finalizers are {names}",
     Flaw.DIFFERENCE: "{s.differences[0]}",
-    Flaw.REPLACED_PASSWORD: "a restart replaced a password: {s.differences[0]}",
+    Flaw.REPLACED_PASSWORD: "a password was replaced: {s.differences[0]}",
+    Flaw.REGENERATED_VALUE: "an update replaces a generated value: {s.differences[0]}",
     Flaw.LEAK: "{s.key} is still there after the user deleted everything",
     Flaw.LOSS: (
         "{s.key} was deleted {s.loss.times} times, not {s.loss.allowed}: what it held is lost"

@@ -29,6 +29,7 @@ from kube_actors.operators.record import (
     SecretValue,
     is_plain_name,
     is_write,
+    line_digests,
     public_values,
     redact_remark,
     redact_secret,
@@ -246,11 +247,14 @@ class Observer:
             self.observe(Incident(IncidentType.CHECK_FAILED, text, check=index))
 
     def _redact(self, key: Key, secret: Object) -> Object:
+        redacted = redact_secret(secret, self._test.given, self._record.revisions)
         for name, value in (secret.get("data") or {}).items():
+            if lines := line_digests(b64decode(value), self._test.given):
+                self._record.secret_lines[redacted["data"][name]] = lines
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN:
                 self.secrets[plain] = self.secrets[value] = SecretValue(name, key)
-        return redact_secret(secret, self._test.given, self._record.revisions)
+        return redacted
 
     def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
         now_s = anyio.current_time()

@@ -32,7 +32,7 @@ _READ_FILES_MAX, _READ_BYTES_MAX, _PROGRAM_BYTES_MAX = 200, 1 << 20, 1 << 29
 _SHELL_VARIABLES = ("_", "OLDPWD", "SHLVL")
 _OUTPUTS = re.compile(r"\.git|__pycache__|\.\w+_cache|\.hypothesis|\.coverage|.*\.(log|swp)")
 _REPORT = re.compile(
-    r"report\.html|junit\.xml|(regression_tests|faultless|(finding|warning|accepted)-\d+)\.[\w.]+"
+    r"report\.html|junit\.xml|(regression_\w+|faultless|(finding|warning|accepted)-\d+)\.[\w.]+"
 )
 _SYSTEM = re.compile(r"/(proc|sys|dev|run|var/run)(/.*)?|(/var)?/tmp|/(usr|etc|var|home)?")
 _WORD = re.compile(r"[^\s\"'`=:;,&|<>(){}\[\]]+")

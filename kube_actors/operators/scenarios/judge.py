@@ -108,7 +108,7 @@ class Judge:
         has_race = any(each.invariant == "race" for each in (*verdict.findings, *verdict.warnings))
         is_first = all(each.invariant != "final-state" for each in verdict.findings)
         doubles = has_race or is_first
-        return Baseline(test, self._own.jobs, varying=verdict.mask.learned, doubles=doubles)
+        return Baseline(test, self._own.jobs, varying=verdict.mask, doubles=doubles)
 
     def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
         """Check for a path dependence that may be intended, and which a fault has shown again."""

@@ -244,7 +244,8 @@ class Prober:
             ruling = updates.doubted(symptom, Doubt.IGNORES_UPDATES)
         # A fault that hides a step from the operator is not to blame for these differences.
         fields = dependent_fields(symptom.differences, ways.changed, ways.direct, mask)
-        probe = Probe(scenario, record, mask=mask.with_reported(fields), measured=ORACLE)
+        mask = mask.with_reported(fields) if symptom.invariant == ORACLE else mask
+        probe = Probe(scenario, record, mask=mask, measured=ORACLE)
         return self._ruled(probe, ruling, ways.changed, ways.direct)
 
     def _judge(self, ways: updates.TwoWays, mask: Mask) -> Ruling:

@@ -70,7 +70,7 @@ class Baseline:
         on_findings: Gets the verdict so far whenever a round of runs has ended with findings.
         defers: Leave the schedules to ``finish``. Until then, a run that ends as the fault-free one
             has passed, but no failure can be judged.
-        varying: The fields that another scenario has shown to vary, as in ``Mask.learned``.
+        varying: A mask with the fields that another scenario has shown to vary.
         doubles: Let ``excuses`` run as many schedules again.
 
     Attributes:
@@ -90,11 +90,11 @@ class Baseline:
         on_findings: Callable[[Verdict], None] = lambda verdict: None,
         *,
         defers: bool = False,
-        varying: frozenset[str] = frozenset(),
+        varying: Mask | None = None,
         doubles: bool = True,
     ) -> None:
         self._defers, self._doubles = defers, doubles
-        self._varying = varying
+        self._varying = varying or Mask()
         self.cache = cache or Cache()
         self._on_findings = on_findings
         self._establish(test, jobs)
@@ -253,6 +253,13 @@ class Baseline:
         if late_s > max(self._long_run_wait_s, self._timing.linger_s):
             self._run_long([0], 2 * late_s)
         return not self.differences(record, verdict.fault_free) or self.ends_as_long_run(record)
+
+    def rotates(self, finding: Diagnosis) -> bool:
+        """Check whether a timer, rather than a fault, has replaced the password of a finding."""
+        (run,) = self._run_long([0], finding.record.lasted_s / self.test.operator.pace)
+        exempted = schedules.exempted_as_rotation(finding.symptom, run, self.verdict.mask)
+        self.verdict.exempted.update(exempted)
+        return bool(exempted)
 
     def ends_as_long_run(self, record: Record) -> bool:
         """Check, without a further run, whether a run ends as a longer fault-free one has."""

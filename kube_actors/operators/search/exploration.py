@@ -330,7 +330,9 @@ class _Runs:
         verdict.results.append(result)
 
     def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
-        """Drop a final state that is possible without faults, or is that of direct creation."""
+        """Drop what is possible without faults, and a final state as after direct creation."""
+        if finding.invariant == "idempotent" and self._baseline.rotates(finding):
+            return []
         if finding.invariant != "final-state":
             return [finding]
         if self._baseline.excuses(finding.record):

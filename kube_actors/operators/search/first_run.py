@@ -21,7 +21,7 @@ _CONSEQUENCES = {
 
 
 def make_first_run(
-    cache: Cache, test: OperatorTest, varying: frozenset[str]
+    cache: Cache, test: OperatorTest, varying: Mask
 ) -> tuple[Record, Mask, set[Exempted]]:
     """Return the first run, a mask of its standing objects and ``varying``, and its exemptions.
 
@@ -36,7 +36,8 @@ def make_first_run(
         hurried, first = first, _first_run(cache, test, timing=extended(test, initial_timing(test)))
         exempted.update(reruns.exempted_by_rerun(hurried, first))
     check_start(test, first)
-    mask = Mask(test.uncompared, varying, given=test.given).learn_standing(first)
+    mask = Mask(test.uncompared, varying.learned, given=test.given | varying.given)
+    mask = evolve(mask, varying_lines=varying.varying_lines).learn_standing(first)
     if first.leaks and not failures(first):
         first, mask = _without_standing_objects(cache, test, first, mask)
     if "idempotent" in first.violations:

@@ -4,9 +4,16 @@ import pytest
 from attrs import evolve
 
 from kube_actors.operators import Change, Key, Mask, Moment, OperatorTest, Record, Verdict
-from kube_actors.operators.judge import Expectations, Flaw, Names, schedules
+from kube_actors.operators.judge import Expectations, Flaw, Names, Symptom, schedules, updates
 from kube_actors.operators.judge.passwords import replaced_passwords
-from kube_actors.operators.record import Incident, IncidentType, RestartRequested, Started
+from kube_actors.operators.record import (
+    Incident,
+    IncidentType,
+    RestartRequested,
+    Started,
+    digest,
+    line_digests,
+)
 from kube_actors.operators.report import diagnose, notes
 from tests.operators.never_run import never_run
 from tests.operators.records import CONFIG, WIDGET, data, status, writing
@@ -101,3 +108,77 @@ def test_a_difference_of_ready_replicas_names_the_pod_and_the_reason():
     assert "n/web-0" in line
     assert "CreateContainerConfigError" in line
     assert not diagnose(finding.symptom, Record(0)).unready_pods
+
+
+def passwords_by_step(*values):
+    record = writing(*((SECRET, {"data": {"password": value}}) for value in values))
+    record.moments = [each._replace(step=1 + at // 2) for at, each in enumerate(record.moments)]
+    record.incidents.append(
+        Incident(IncidentType.FINAL_STATE_AWAITED, position=len(record.moments))
+    )
+    return record
+
+
+@pytest.mark.parametrize(
+    ("values", "invariants"),
+    [(["a"], []), (["a", "b"], ["idempotent"]), ([digest(b"")], ["final-state"])],
+)
+def test_a_generated_password_may_be_neither_replaced_nor_empty(values, invariants):
+    fault_free = passwords_by_step("x")
+    expectations = Expectations(fault_free, Mask().learn(fault_free, passwords_by_step("y")), 2)
+    symptoms = expectations.symptoms(passwords_by_step(*values))
+    assert [symptom.invariant for symptom, _ in symptoms] == invariants
+
+
+@pytest.mark.parametrize(("long_run", "is_exempted"), [("x", False), ("xy", True)])
+def test_a_password_that_a_timer_also_replaces_is_exempted(long_run, is_exempted):
+    (replacement,) = replaced_passwords(passwords_by_step("a", "b"), Names())
+    symptom = Symptom("idempotent", Flaw.REPLACED_PASSWORD, differences=(replacement.difference,))
+    exempted = schedules.exempted_as_rotation(symptom, passwords_by_step(*long_run), Mask())
+    assert bool(exempted) == is_exempted
+
+
+def test_an_update_that_generates_a_password_anew_is_a_warning():
+    direct = passwords_by_step("x")
+    mask = Mask().learn(direct, passwords_by_step("y"))
+    kept, renewed = (
+        updates.TwoWays(passwords_by_step(*values), [], direct, []).judge(mask)
+        for values in ("a", "ab")
+    )
+    assert (kept.symptom, renewed.is_warning) == (None, True)
+    assert renewed.symptom.kind is Flaw.REGENERATED_VALUE
+
+
+@pytest.mark.parametrize("key", [CONFIG, SECRET])
+def test_a_generated_line_hides_no_other_line_of_its_file(key):
+    def holding(password, size):
+        text = f"password={password}\nsize={size}\n".encode()
+        record = writing(
+            (key, {"data": {"conf": digest(text) if key == SECRET else text.decode()}})
+        )
+        record.secret_lines[digest(text)] = line_digests(text, ())
+        return record
+
+    expected = holding("a", 3)
+    mask = Mask().learn(expected, holding("b", 3))
+    assert not mask.compare(holding("c", 3), expected)
+    assert [each.path for each in mask.compare(holding("c", 1), expected)] == [".data.conf"]
+
+
+@pytest.mark.parametrize(
+    ("value", "is_compared"),
+    [
+        ("203{}-01-01T00:00:00Z", True),
+        ("0000000{}-0000-5000-8000-000000000000", True),
+        ("2026-01-01T0{}:00:00Z", False),
+    ],
+)
+def test_a_time_or_uuid_that_every_run_writes_is_compared_unless_it_is_now(value, is_compared):
+    def holding(digit, seed=0):
+        metadata = {"creationTimestamp": "2026-01-01T00:00:00Z"}
+        record = writing((CONFIG, {"metadata": metadata, "data": {"a": value.format(digit)}}))
+        return evolve(record, seed=seed)
+
+    mask = Mask().learn(holding(3), holding(3, seed=1))
+    assert bool(mask.compare(holding(1), holding(3))) == is_compared
+    assert Mask(("!configmaps.data.a",)).compare(holding(1), holding(3))

@@ -94,3 +94,16 @@ async def test_a_short_value_counts_in_base64_or_as_a_word_like_a_password(
     secret = {"metadata": {}, "data": {"password": b64encode(value.encode()).decode()}}
     observer._redact(Key("", "secrets", "n", "login"), secret)
     assert any(spelling in log for spelling in with_spellings(observer.secrets, log)) == is_found
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "102 100 55 120 81 109 50 97",
+        "102, 100, 55, 120, 81, 109, 50, 97",
+        "0x66, 0x64, 0x37, 0x78, 0x51, 0x6d, 0x32, 0x61",
+        "66643778516d3261",
+    ],
+)
+def test_a_secret_is_found_as_the_numbers_of_its_bytes(form):
+    assert form in with_spellings({"fd7xQm2a": "password"}, f"map[password:[{form}]]")
