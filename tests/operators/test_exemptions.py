@@ -30,6 +30,8 @@ from kube_actors.operators.plan.steps import Step
 from kube_actors.operators.record import (
     VOLUME_FILES,
     Change,
+    Incident,
+    IncidentType,
     Key,
     LogLine,
     Moment,
@@ -603,6 +605,15 @@ def status_that_follows_an_ignored_update_or_another(bug: bool) -> Judged:
     # A fault has hidden the first step, so this run ends as direct creation does.
     faulty = running("new", "Failed" if bug else "Running")
     return Judged(compared(faulty, running("old"), probe.mask).is_finding, probe.exempted)
+
+
+@case_of(exemptions.BY_DESIGN)
+def stuck_deletion_of_an_object_in_use_or_of_another(bug: bool) -> Judged:
+    user = WIDGET._replace(name="user")
+    record = writing(status(), (user, {"spec": {"uses": "other" if bug else WIDGET.name}}))
+    record.supplied = {WIDGET, user}
+    record.incidents.append(Incident(IncidentType.DELETION_AWAITED, stuck=WIDGET))
+    return probed(judged(record, Expectations.of(a_test())), writing(status()))
 
 
 @case_of(exemptions.OTHER_INPUT)

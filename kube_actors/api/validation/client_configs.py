@@ -6,9 +6,11 @@ Mutating webhooks, validating webhooks and CRD conversion webhooks all have one.
 
 import base64
 import binascii
+import warnings
 from urllib.parse import urlsplit
 
 from cryptography import x509
+from cryptography.utils import CryptographyDeprecationWarning
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
@@ -37,7 +39,9 @@ def is_bundle(encoded: str) -> bool:
     """Check whether a base64 string decodes to PEM certificates or only to whitespace."""
     try:
         data = base64.b64decode(encoded)
-        return not data.strip() or bool(x509.load_pem_x509_certificates(data))
+        with warnings.catch_warnings():  # Go accepts the serial number 0, which operators do use.
+            warnings.simplefilter("ignore", CryptographyDeprecationWarning)
+            return not data.strip() or bool(x509.load_pem_x509_certificates(data))
     except (binascii.Error, ValueError):
         return False
 

@@ -56,7 +56,7 @@ NEEDS_SERVER: Final = Exemption(
     "needs-server", "The operator failed to connect to a server, or called into a simulated pod."
 )
 BY_DESIGN: Final = Exemption(
-    "by-design", "An update need not change this status or object, or the operator ignores most."
+    "by-design", "An update need not change this, most are ignored, or a deleted object is in use."
 )
 OTHER_INPUT: Final = Exemption(
     "other-input", "The spec cannot be satisfied, or the two ways to it ended with other inputs."

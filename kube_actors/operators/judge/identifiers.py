@@ -74,7 +74,7 @@ _PARTICULARS: Final = re.compile(r"/\S+|\w*\d\w*")
 def signature(symptom: Symptom) -> str:
     """Return a string that is equal for symptoms which differ only in names and numbers."""
     template = _KINDS.get(symptom.kind, "{s.subject}")
-    if symptom.doubt:
+    if symptom.doubt in _DOUBTS:
         separator = ", but " if symptom.kind is Flaw.ONLY_RESTART_REPAIRS else "; "
         template += separator + _DOUBTS[symptom.doubt]
     goals = [*map(_goal, symptom.goals[:_GOALS_MAX])]

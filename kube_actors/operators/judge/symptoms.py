@@ -49,6 +49,7 @@ class Doubt(Enum):
     NEEDS_REAL_PODS = auto()
     NOT_RETRIED = auto()
     IGNORES_UPDATES = auto()
+    IN_USE = auto()
 
 
 @frozen

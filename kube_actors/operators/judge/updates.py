@@ -32,7 +32,15 @@ from kube_actors.operators.judge.patterns import is_ignored
 from kube_actors.operators.judge.symptoms import Doubt, Flaw, Ruling, Symptom, symptom_of
 from kube_actors.operators.judge.work import real_work
 from kube_actors.operators.plan import Step
-from kube_actors.operators.record import WARNINGS, Change, Key, Record, is_custom, reactions
+from kube_actors.operators.record import (
+    WARNINGS,
+    Change,
+    Key,
+    Record,
+    fields_of,
+    is_custom,
+    reactions,
+)
 
 _EXEMPTION_OF: Final[dict[Doubt, Exemption]] = {
     Doubt.NOT_RETRIED: BOOKKEEPING,
@@ -76,7 +84,19 @@ def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling
     lacks_server = obstacles(example, example_steps) or example.refusals
     if symptom.invariant == "finalizers" and lacks_server and outside_calls(record):
         return Ruling(symptom, True, frozenset([symptom.exempted_as(NEEDS_SERVER)]))
+    if symptom.kind is Flaw.STUCK_DELETION and symptom.key and _is_in_use(symptom.key, record):
+        doubtful = evolve(symptom, doubt=Doubt.IN_USE)
+        return Ruling(doubtful, True, frozenset([symptom.exempted_as(BY_DESIGN)]))
     return Ruling(symptom)
+
+
+def _is_in_use(key: Key, record: Record) -> bool:
+    """Check whether the spec of another object of the user, which is not deleted, names ``key``."""
+    others = (
+        record.end[other] for other in record.supplied & record.end.keys() if is_custom(other)
+    )
+    specs = (obj.get("spec") or {} for obj in others if "deletionTimestamp" not in obj["metadata"])
+    return any(value == key.name for spec in specs for _, value in fields_of(spec))
 
 
 def judge_long_run(first: Symptom, long_run: Record) -> Ruling:
@@ -120,7 +140,7 @@ def final_specs(record: Record, steps: Sequence[Step]) -> dict[Key, Object | Non
     applied = (obj for step in steps for obj in step.applied)
     names = {(obj["kind"], (obj.get("metadata") or {}).get("name")) for obj in applied}
     return {
-        key: obj.get("spec")
+        key: obj.get("spec") or None
         for key, obj in record.end.items()
         if is_custom(key) and (obj.get("kind"), key.name) in names
     }

@@ -1,5 +1,6 @@
 """The sentences that say how a search was made, and what it left out. Pure."""
 
+import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from glob import escape
@@ -77,7 +78,7 @@ def learned_fields(mask: Mask) -> list[str]:
     for field in mask.learned - mask.reported:
         resource = field.partition(" ")[0]
         path = COUNT if field.endswith(COUNT) else field[field.find(" .") + 1 :]
-        patterns.add(resource + escape(path.removesuffix("*")) + path[len(path.rstrip("*")) :])
+        patterns.add(resource + "*".join(map(escape, re.split(r"\[\d+\]|\*$", path))))
     return sorted(patterns)
 
 

@@ -46,6 +46,7 @@ _DOUBTS: Mapping[Doubt, str] = {
         "the update may need a real server: {listed} (--runtime oci runs the pods' images)"
     ),
     Doubt.NOT_RETRIED: "it is not retried, so this may be only kopf's record of an undone change",
+    Doubt.IN_USE: "another of your objects names it, so it may be protected while it is in use",
     Doubt.IGNORES_UPDATES: "it ignores most updates, which may be intended",
 }
 _ONLY_THIS_SCHEDULE = "another fault-free schedule passed, so this is a race"

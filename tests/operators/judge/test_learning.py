@@ -26,7 +26,7 @@ def test_a_learned_field_is_listed_as_the_pattern_that_overrides_it():
     runs = [writing((CONFIG, {"items": [{"token": token}]})) for token in ("a", "b", "c", "d")]
     mask, racy = schedules.learn_variations(Mask(), runs)
     (pattern,) = notes.learned_fields(mask)
-    assert (pattern, racy, mask.compare(*runs[:2])) == ("configmaps.items[[]0].token", {}, [])
+    assert (pattern, racy, mask.compare(*runs[:2])) == ("configmaps.items*.token", {}, [])
     assert any(f"'!{pattern}'" in line for line in Verdict(runs[0], mask).coverage)
     insisting, racy = schedules.learn_variations(Mask((f"!{pattern}",)), runs)
     assert list(racy) == [(CONFIG, ".items[0].token")]
