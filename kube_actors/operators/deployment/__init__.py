@@ -9,11 +9,8 @@ from kube_actors.campaign.charts import (
     default_values,
     defined_kinds,
     find_chart,
-    is_hook_workload,
     is_rendered,
     render,
-    render_each,
-    with_dependencies,
 )
 from kube_actors.operators.deployment.arguments import program_arguments, split_command
 from kube_actors.operators.deployment.deployment import (
@@ -33,13 +30,10 @@ __all__ = [
     "Pod",
     "defined_kinds",
     "find_chart",
-    "is_hook_workload",
     "is_rendered",
     "program_arguments",
     "read_deployment",
     "render",
-    "render_each",
-    "with_dependencies",
     "split_command",
     "with_namespaces",
 ]

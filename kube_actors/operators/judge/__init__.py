@@ -5,7 +5,6 @@ code that makes a run nor that which shows the result.
 """
 
 from kube_actors.operators.judge import exemptions, reruns, review, schedules, updates
-from kube_actors.operators.judge.bookkeeping import is_bookkeeping
 from kube_actors.operators.judge.causes import Cause
 from kube_actors.operators.judge.comparison import Mask
 from kube_actors.operators.judge.drift import DRIFT, Drift, is_repaired, judge_repair
@@ -13,8 +12,6 @@ from kube_actors.operators.judge.failures import Failure, Trigger, add_finding, 
 from kube_actors.operators.judge.goal import (
     Sign,
     Unmet,
-    lack_of_progress,
-    obstacles,
     optional_failures,
     outside_calls,
     unfinished_work,
@@ -66,13 +63,10 @@ __all__ = [
     "exemptions",
     "has_done_main_job",
     "index_of_cause",
-    "is_bookkeeping",
     "is_repaired",
     "judge_path_dependence",
     "judge_repair",
-    "lack_of_progress",
     "matched_patterns",
-    "obstacles",
     "optional_failures",
     "outside_calls",
     "real_work",
