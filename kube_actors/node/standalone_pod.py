@@ -37,7 +37,9 @@ def find_images(pod: Object, find: Callable[[Object], str]) -> tuple[dict[str, s
     Raises ValueError if the main container or an init container lacks its image.
     """
     main, *sidecars = pod["spec"]["containers"]
-    needed = (main, *(pod["spec"].get("initContainers") or ()))
+    initial = pod["spec"].get("initContainers") or ()
+    sidecars += (each for each in initial if each.get("restartPolicy") == "Always")
+    needed = (main, *(each for each in initial if each not in sidecars))
     found, notes = {each.get("name", ""): find(each) for each in needed}, []
     for sidecar in sidecars:
         name = sidecar.get("name", "")
@@ -91,6 +93,11 @@ class StandalonePod:
     def written_root(directory: Path) -> Path:
         """Return the directory that has the main container's writable volumes at their paths."""
         return directory / "written"
+
+    @staticmethod
+    def crashing_sidecars(directory: Path) -> list[str]:
+        """Return the names of the sidecars that have been in a crash loop."""
+        return sorted(mark.parent.name for mark in directory.glob("containers/*/crash-loop"))
 
     def _place(self, directory: Path, name: str) -> Path:
         for mount in self._main.get("volumeMounts") or ():

@@ -140,3 +140,9 @@ def test_a_new_build_of_the_image_changes_the_fingerprint(manager: bytes) -> Non
     assert fingerprint(image_test(), ()) == before
     store("shop:1", manager, Entrypoint=["/manager"], User="7")
     assert fingerprint(image_test(), ()) != before
+
+
+def test_a_sidecar_in_a_crash_loop_is_named() -> None:
+    test = image_test("sidecarStart=true")
+    test.steps = []
+    assert "its sidecar proxy keeps exiting" in run_once(test, 0).violations["goal"].text

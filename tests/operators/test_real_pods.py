@@ -122,7 +122,8 @@ def test_a_crash_before_the_operator_initializes_its_real_server_is_found(is_men
     if not is_mended:
         assert re.search("found expect: .*empty", result.stderr)
         assert re.search("replay: kube-actors test .*--runtime oci.* --inject", result.stdout)
-        assert re.search(r'(?s)Program\(.*runtime="oci"', result.stdout)
+        tests = Path(re.findall("pytest tests: (.*)", result.stdout)[0]).read_text()
+        assert re.search(r'(?s)Program\(.*runtime="oci"', tests)
 
 
 @pytest.mark.system("runc", "busybox", "nft")

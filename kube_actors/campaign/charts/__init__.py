@@ -14,6 +14,7 @@ from kube_actors.campaign.charts.rendering import (
     render,
     render_each,
 )
+from kube_actors.campaign.charts.values import setting_value
 
 __all__ = [
     "default_values",
@@ -24,5 +25,6 @@ __all__ = [
     "is_rendered",
     "render",
     "render_each",
+    "setting_value",
     "with_dependencies",
 ]

@@ -348,7 +348,7 @@ def _helm_values(
     typed: Mapping[str, Any], parsed: Mapping[str, Any], options: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Give each value under ``set`` the type that it has in the chart of ``options``."""
-    from kube_actors.operators.deployment import default_values, setting_value
+    from kube_actors.campaign.charts import default_values, setting_value
     from kube_actors.operators.discovery import Repository
 
     sources = options.get("from") or Repository().charts

@@ -96,12 +96,14 @@ class SearchOutput:
             learned=notes.learned_fields(verdict.mask),
         )
         echo_report("".join(f"\n{detail}" for detail in verdict.details))
+        stopped = "" if self.is_complete else "the search was stopped; until then, "
+        ending = ["", f"verdict: {stopped}{verdict.headline}", *not_measured]
         try:
             files = list(self._write_files(verdict, campaign.report))
         except OSError:
-            echo("", f"verdict: {verdict.headline}", *not_measured)
+            echo(*ending)
             raise
-        echo("", f"verdict: {verdict.headline}", *not_measured, *files, self._next_step(verdict))
+        echo(*ending, *files, self._next_step(verdict))
         if campaign.result is not None:
             for kind in ("findings", "warnings", "accepted"):
                 found = getattr(verdict, kind)

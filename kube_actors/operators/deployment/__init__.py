@@ -6,7 +6,6 @@ routes its admission and conversion webhooks to it.
 """
 
 from kube_actors.campaign.charts import (
-    default_values,
     defined_kinds,
     find_chart,
     is_rendered,
@@ -20,11 +19,8 @@ from kube_actors.operators.deployment.deployment import (
     with_namespaces,
 )
 from kube_actors.operators.deployment.pod import Pod
-from kube_actors.operators.deployment.values import setting_value
 
 __all__ = [
-    "default_values",
-    "setting_value",
     "AmbiguousWorkload",
     "Deployment",
     "Pod",

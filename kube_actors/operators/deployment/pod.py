@@ -1,12 +1,13 @@
 """Stands in for the kubelet and the Services of the operator's pod."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path, PurePosixPath
 
 import anyio
+from anyio.abc import ByteStream
 from attrs import evolve
 
 from kube_actors.actor import ActorError
@@ -25,6 +26,7 @@ from kube_actors.operators.deployment.volumes import (
     writable_mounts,
 )
 from kube_actors.operators.deployment.webhooks import selects
+from kube_actors.operators.record import Incident, IncidentType
 from kube_actors.operators.runners import (
     Command,
     Operator,
@@ -56,6 +58,7 @@ class Pod:
         self._is_process = isinstance(operator, Command)
         self._instance: OperatorInstance | None = None
         self._instance_count = 0
+        self._has_answered: dict[int, bool] = {}
         is_isolated = stage.servers or stage.real_network or "sandbox" in operator.arguments
         private = not deployment.host_network if deployment else bool(is_isolated)
         self.has_private_network = private
@@ -242,7 +245,20 @@ class Pod:
             port = target_port(self._pod, service, hook.port) if self._pod and service else None
         if not port:
             return None
-        return Route(partial(self._stage.ports.open, port), self._is_process)
+        return Route(partial(self._open, port), self._is_process)
+
+    async def _open(self, port: int) -> ByteStream:
+        self._has_answered.setdefault(port, False)
+        stream = await self._stage.ports.open(port)
+        self._has_answered[port] = True
+        return stream
+
+    def incidents(self) -> Iterator[Incident]:
+        """Yield the webhook ports that no call has reached, and the sidecars in a crash loop."""
+        silent = (port for port, has_answered in self._has_answered.items() if not has_answered)
+        yield from (Incident(IncidentType.WEBHOOK_SILENT, str(port)) for port in silent)
+        crashing = StandalonePod.crashing_sidecars(self._stage.directory)
+        yield from (Incident(IncidentType.SIDECAR_CRASHING, name) for name in crashing)
 
 
 def target_port(pod: Object, service: Object, port: int) -> int | None:

@@ -26,7 +26,7 @@ from kube_actors.operators.judge.constants import (
 from kube_actors.operators.judge.copies import Copies, diverged_copies, find_copies
 from kube_actors.operators.judge.final_states import Comparison
 from kube_actors.operators.judge.names import Names
-from kube_actors.operators.judge.passwords import lost_passwords
+from kube_actors.operators.judge.passwords import lost_values
 from kube_actors.operators.judge.patterns import is_ignored, is_insisted_on
 from kube_actors.operators.judge.repeats import Lists
 from kube_actors.operators.judge.view import RULES, View, is_compared
@@ -197,12 +197,12 @@ class Mask:
         return differences + [each for each in inconsistent if each[:2] not in fields]
 
     def inconsistencies(self, record: Record, expected: Record) -> Iterator[Difference]:
-        """Yield what is wrong among masked values: unequal copies, repeats and empty passwords."""
+        """Yield what is wrong among masked values: unequal copies, repeats and empty values."""
         yield from diverged_copies(self.copies, record, expected, self.names, self.ignored)
         yield from self.lists.repeats(
             record, expected, self.names, self.given, self.ignored, self.learned | self.reported
         )
-        for difference in lost_passwords(record, expected, self.names):
+        for difference in lost_values(record, expected, self.names) if self.learned else ():
             is_masked = f"{difference.key} {difference.path}" in self.learned - self.reported
             if is_masked and not is_ignored(*difference[:2], self.ignored):
                 yield difference

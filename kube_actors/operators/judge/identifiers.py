@@ -19,6 +19,7 @@ _KINDS: Final[Mapping[Flaw | IncidentType, str]] = {
     IncidentType.API_UNUSED: "it asks nothing of the API: does it read $KUBECONFIG?",
     IncidentType.CRD_ABSENT: "it never installs the CRD of {s.subject}",
     IncidentType.WEBHOOK_DOWN: "its webhook does not answer: {s.subject}",
+    IncidentType.WEBHOOK_SILENT: "webhook",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0].name} of {s.logged[0].secret} is in its output",
     Flaw.CRASH_LOOP: "it has ended 0 times",

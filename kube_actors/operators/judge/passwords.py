@@ -9,7 +9,7 @@ from kube_actors.operators.record import Change, Difference, Key, Record, Starte
 
 _CERTIFICATE = re.compile(r"(?i)(^|[-_.])(crt|cert|certificate|pem|p12|jks|csr)$|cert\.pem$")
 _PRIVATE_KEY = re.compile(r"(?i)[-_.]key$|^key$")
-_SECRETS, _EMPTY = ("", "secrets"), digest(b"")
+_SECRETS, _EMPTY = ("", "secrets"), ("", digest(b""))
 
 
 class Replacement(NamedTuple):
@@ -41,23 +41,23 @@ def replaced_passwords(record: Record, names: Names) -> Iterator[Replacement]:
             if old == value:
                 continue
             values[field] = value, step
-            if step > old_step and old != _EMPTY and (old_step > 0 or _has_custom_owner(event)):
+            if step > old_step and old not in _EMPTY and (old_step > 0 or _has_custom_owner(event)):
                 difference = Difference(field[0], f".data.{name}", value, old)
                 yield Replacement(difference, start_step > old_step)
 
 
-def lost_passwords(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
-    """Yield the values that a Secret lacks or has empty at the end, unlike in ``expected``."""
-    actual, usual = (_secret_data(run, names) for run in (record, expected))
+def lost_values(record: Record, expected: Record, names: Names) -> Iterator[Difference]:
+    """Yield the data that a Secret or ConfigMap lacks or has empty, unlike in ``expected``."""
+    actual, usual = (_data(run, names) for run in (record, expected))
     for key in sorted(actual.keys() & usual.keys()):
         for name, value in usual[key].items():
-            if value != _EMPTY and actual[key].get(name, _EMPTY) == _EMPTY:
+            if value not in _EMPTY and actual[key].get(name, "") in _EMPTY:
                 yield Difference(key, f".data.{name}", "" if name in actual[key] else None, value)
 
 
-def _secret_data(record: Record, names: Names) -> dict[Key, dict[str, str]]:
-    """Return the data of the Secrets that have a fixed name."""
-    keys = [key for key in record.end if key[:2] == _SECRETS]
+def _data(record: Record, names: Names) -> dict[Key, dict[str, str]]:
+    """Return the data of the Secrets and ConfigMaps that have a fixed name."""
+    keys = [key for key in record.end if key[:2] in (_SECRETS, ("", "configmaps"))]
     aliases = names.aliases(record.end, keys)
     return {key: record.end[key].get("data") or {} for key in keys if aliases[key] == key}
 

@@ -30,6 +30,8 @@ _VIOLATES: Final = {
     IncidentType.API_UNUSED: "alive",
     IncidentType.CRD_ABSENT: "alive",
     IncidentType.WEBHOOK_DOWN: "alive",
+    IncidentType.WEBHOOK_SILENT: "goal",
+    IncidentType.SIDECAR_CRASHING: "goal",
     IncidentType.STEP_TIMEOUT: "expect",
     IncidentType.CHECK_FAILED: "always",
     IncidentType.CLUSTER_ERROR: "internal-error",

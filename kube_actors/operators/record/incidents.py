@@ -32,6 +32,8 @@ class IncidentType(StrEnum):
     API_UNUSED = auto()
     CRD_ABSENT = auto()
     WEBHOOK_DOWN = auto()
+    WEBHOOK_SILENT = auto()
+    SIDECAR_CRASHING = auto()
     STEP_TIMEOUT = auto()
     CHECK_FAILED = auto()
     CLUSTER_ERROR = auto()

@@ -7,9 +7,9 @@ from glob import escape
 
 from kube_actors.campaign import Limit
 from kube_actors.operators.judge import Cause, Mask, updates
-from kube_actors.operators.record import COUNT, Timing
+from kube_actors.operators.record import COUNT, Timing, truncated
 
-LISTED_MAX = 4
+LISTED_MAX, _REJECTION_MAX = 4, 300
 NO_FINAL_STATE = "no fault was injected: there is no final state to compare"
 COLLIDED = "runs did not overlap: two instances of the operator collide"
 POINT_NOT_REACHED = "an injection point was not reached: the others were tried"
@@ -48,11 +48,12 @@ def unseen(accepted_ids: Collection[str]) -> str:
     return f"accepted, but not seen in these runs: {', '.join(sorted(accepted_ids))}"
 
 
-def scenarios(total: int, run: Mapping[str, int], rejected: Sequence[str]) -> Iterator[str]:
+def scenarios(total: int, run: Mapping[str, int], rejected: Mapping[str, str]) -> Iterator[str]:
     """Count the scenarios that were ``run`` by their kind, and name those that were invalid."""
     yield f"scenarios: {sum(run.values())} of {total} ({_counts(run)})"
     if rejected:
-        yield f"skipped, as the API rejects them: {abbreviate(rejected, ', ')}"
+        yield f"skipped, as the API rejects them: {abbreviate([*rejected], ', ')}"
+        yield f"the first rejection: {truncated(next(iter(rejected.values())), _REJECTION_MAX)}"
 
 
 def scenario_points(runs: int, total: int, faults: Iterable[str], novel: int) -> str:

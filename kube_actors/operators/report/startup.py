@@ -11,6 +11,10 @@ _STAND_INS = (
 _REAL_PODS = "--runtime oci runs the real images of the pods that it calls; or, if "
 _REMEDIES = (
     (
+        r"the init container \S+ has exited",
+        "correct that init container, as with --set or --values",
+    ),
+    (
         r"No module named|ImportError|PackageNotFoundError",
         "install its dependencies in a virtual environment, and name that with --interpreter",
     ),

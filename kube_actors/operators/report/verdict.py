@@ -1,6 +1,7 @@
 """The result of a search: findings, warnings, and what was covered."""
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from attrs import Factory, define, field
@@ -108,6 +109,15 @@ class Verdict:
     is_exhaustive: bool = field(default=False, kw_only=True, repr=False)
 
     faultless = OldAttribute()
+
+    def count_run(self, record: Record, findings: Sequence[Diagnosis]) -> None:
+        """Count a run with faults once it is judged, so that an interrupt leaves it uncounted."""
+        self.runs += 1
+        self.missed += not record.happened
+        self.broken += any(finding.faults for finding in findings)
+        self.lasted_s += record.lasted_s
+        self.match_patterns(record)
+        self.doubt_images(record)
 
     def match_patterns(self, record: Record) -> None:
         """Add the ``matched_patterns`` of a further run."""

@@ -14,6 +14,8 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     IncidentType.API_UNUSED: "it asks nothing of the API: does it read $KUBECONFIG?",
     IncidentType.CRD_ABSENT: "it never installs the CRD of {s.subject}",
     IncidentType.WEBHOOK_DOWN: "its webhook does not answer: {s.subject}",
+    IncidentType.WEBHOOK_SILENT: "no call of its webhook was answered at port {s.subject}",
+    IncidentType.SIDECAR_CRASHING: "its sidecar {s.subject} keeps exiting: see the report's log",
     IncidentType.STEP_TIMEOUT: "the step `{s.subject}` timed out",
     IncidentType.SECRET_LOGGED: "{s.logged[0]} is in its output",
     Flaw.CRASH_LOOP: "it has ended {s.count} times, at last: {s.detail}",

@@ -408,6 +408,8 @@ class OperatorRun(ClusterRun[Record]):
         await self._waiter.retries()
         await self._waiter.sleep(self._timing.final_wait_s)
         if self._is_first_run:
+            for incident in self._pod.incidents() if self._pod else ():
+                observer.observe(incident)
             # By now the operator has installed whatever definitions it brings.
             for option, checks in (("expect", test.expect), ("always", test.always)):
                 if problem := unknown_name(checks, observer.objects):

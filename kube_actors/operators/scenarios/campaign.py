@@ -193,7 +193,7 @@ class _Campaign:
         self._queue = ScenarioQueue(scenarios, self._cache.turn)
         self._injections = InjectionQueue(self._cache.turn)
         self._passed: Counter[str] = Counter()
-        self._rejected: list[str] = []
+        self._rejected: dict[str, str] = {}
         self._probed = 0
         self._notes = list(self._verdict.notes)
 
@@ -364,8 +364,8 @@ class _Campaign:
         record = probe.record
         self._probed += 1
         self._judge.add_probe(probe)
-        if probe.is_rejected:
-            self._rejected.append(scenario.name)
+        if probe.rejection:
+            self._rejected[scenario.name] = probe.rejection
         elif record or not probe.obstacle:
             self._passed[re.split("[:#]", scenario.name)[0]] += 1
         if self._with_faults and record and not updates.scenario_failures(record):

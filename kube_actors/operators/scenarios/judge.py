@@ -47,19 +47,13 @@ class Judge:
         faults = (injection.point,)
         name = injection.scenario
         replay = f"--inject {injection.point}"
-        verdict.runs += 1
-        if not record.happened:
-            verdict.missed += 1
-        verdict.lasted_s += record.lasted_s
-        verdict.match_patterns(record)
-        verdict.doubt_images(record)
         findings = self._findings(name, Plan(SEED, faults, replay), record)
         if record.moments and not findings:
             verdict.exempted.update(self.references[name].exempted(record))
         indexes = []
         for finding in findings:
             located = evolve(
-                finding, scenario=name, run=verdict.runs, replay=finding.replay or replay
+                finding, scenario=name, run=verdict.runs + 1, replay=finding.replay or replay
             )
             located = evolve(
                 located, reference=finding.reference or self.references[name].fault_free
@@ -67,8 +61,7 @@ class Judge:
             if not (located.faults or located.revealed_by):
                 located = evolve(located, revealed_by=faults)
             indexes.append(add_finding(verdict.findings, located))
-        if any(finding.faults for finding in findings):
-            verdict.broken += 1
+        verdict.count_run(record, findings)
         index = min(indexes, default=None)
         happened = faults if record.happened else ()
         verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))

@@ -48,7 +48,7 @@ class Probe:
     Attributes:
         scenario: The scenario that was run, which may be the fallback of the one that was asked.
         record: Its run; None if the scenario is to get no faults.
-        is_rejected: Whether the API rejects the scenario.
+        rejection: The API's error, if it rejects the scenario.
         finding: A confirmed violation.
         warning: A difference from direct creation that may be intended.
         mask: The mask with what this scenario has taught.
@@ -60,7 +60,7 @@ class Probe:
 
     scenario: Scenario
     record: Record | None = None
-    is_rejected: bool = False
+    rejection: str = ""
     finding: Diagnosis | None = None
     warning: Diagnosis | None = None
     mask: Mask | None = None
@@ -99,10 +99,10 @@ class Prober:
             if probe.obstacle:
                 self._exempted.update(updates.Unmeasured(probe.obstacle, scenario.name).exempted)
             return evolve(probe, exempted=frozenset(self._exempted), matched_patterns=self._matched)
-        except StepRejected:
+        except StepRejected as error:
             if scenario.name == OWN:
                 raise
-            return Probe(scenario, is_rejected=True)
+            return Probe(scenario, rejection=str(error))
 
     def _probe(self, scenario: Scenario) -> Probe:
         """Run a scenario, and compare it with creating its final objects directly.

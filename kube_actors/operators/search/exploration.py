@@ -296,14 +296,7 @@ class _Runs:
         """
         verdict = self._verdict
         record = outcome.record
-        verdict.runs += 1
-        if not record.happened:
-            verdict.missed += 1
-        verdict.lasted_s += record.lasted_s
-        verdict.match_patterns(record)
-        verdict.doubt_images(record)
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
-        verdict.covered.update(happened)
         if plan.origin == "seed":
             verdict.digests[plan.seed] = record.digest
         attempt = Attempt(self._test, verdict.fault_free, verdict.mask)
@@ -323,8 +316,8 @@ class _Runs:
         if not findings:
             verdict.exempted.update(attempt.exempted(record))
         indexes = [self._add_finding(finding, plan) for finding in findings]
-        if any(finding.faults for finding in findings):
-            verdict.broken += 1
+        verdict.count_run(record, findings)
+        verdict.covered.update(happened)
         first = min(indexes, default=None)
         result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
         verdict.results.append(result)
@@ -384,4 +377,4 @@ class _Runs:
         finding = evolve(finding, reference=reference, divergence=divergence)
         if not (finding.faults or finding.revealed_by):
             finding = evolve(finding, revealed_by=plan.faults)
-        return evolve(finding, run=verdict.runs, replay=plan.replay)
+        return evolve(finding, run=verdict.runs + 1, replay=plan.replay)

@@ -102,6 +102,19 @@ def test_a_webhook_that_never_answers_is_a_finding() -> None:
 
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
+def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
+    objects = manifests()
+    for obj in objects:
+        obj.get("spec", {}).pop("conversion", None)
+        for hook in obj.get("webhooks", ()):
+            hook["failurePolicy"] = "Ignore"
+    operator, deployment = Program(OPERATOR, env={"BUG": "no-webhooks"}), read_deployment(objects)
+    record = run_once(OperatorTest(operator, deployment=deployment, steps=[widget(size=3)]), 0)
+    assert "no call of its webhook was answered" in record.violations["goal"].text
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
 def test_a_step_that_the_webhook_denies_is_a_usage_error() -> None:
     with pytest.raises(InvalidTest, match="denied the request: four is unlucky"):
         run(Program(OPERATOR), rendered(), steps=[widget(size=4)])

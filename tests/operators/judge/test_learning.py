@@ -138,6 +138,12 @@ def test_a_password_that_a_timer_also_replaces_is_exempted(long_run, is_exempted
     assert bool(exempted) == is_exempted
 
 
+def test_a_generated_value_in_a_config_map_may_not_be_empty():
+    mask = Mask().learn(writing(data(token="a")), writing(data(token="b")))
+    expected = writing(data(token="a"))
+    assert [bool(mask.compare(writing(data(token=each)), expected)) for each in ("c", "")] == [0, 1]
+
+
 def test_an_update_that_generates_a_password_anew_is_a_warning():
     direct = passwords_by_step("x")
     mask = Mask().learn(direct, passwords_by_step("y"))

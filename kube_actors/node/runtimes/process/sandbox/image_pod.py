@@ -33,7 +33,8 @@ def pod_command(
 
     Each ``image`` is an ID in the store. An init container completes once for each ``directory``,
     and any other container is restarted when it exits. The last gets ``more_arguments`` after its
-    own. Raises ValueError if a container cannot be created.
+    own. A crash loop creates ``directory/NAME/crash-loop``. Raises ValueError if a container
+    cannot be created.
     """
     orders = []
     for config in containers:
@@ -67,6 +68,7 @@ def _order(
     return {
         "name": config.name,
         "place": str(place),
+        "crash_mark": str(place / "crash-loop"),
         "is_init": config.init,
         "argv": argv,
         "env": env,

@@ -56,7 +56,7 @@ spec:
         image: {{ .Values.sidecar }}
         imagePullPolicy: Never
         # It fails at first, and is restarted.
-        command: [sh, -c, "mkdir /state/ran && exit 3; httpd -f -p 8080 -h /www"]
+        command: [sh, -c, "{{ .Values.sidecarStart }} && exit 3; httpd -f -p 8080 -h /www"]
         volumeMounts: [{name: pages, mountPath: /www}, {name: state, mountPath: /state}]
       - name: manager
         image: {{ .Values.image }}

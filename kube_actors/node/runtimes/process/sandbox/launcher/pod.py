@@ -29,6 +29,7 @@ from kube_actors.node.runtimes.process.sandbox.launcher.standalone import (
 
 _BACK_OFF_S = 10
 """The kubelet's first delay before it restarts a container."""
+_CRASH_LOOP_EXITS = 3
 
 
 def main(path: str) -> NoReturn:
@@ -57,6 +58,9 @@ def _run_init(orders: list[dict[str, Any]]) -> int:
         while (ended := os.wait())[0] != awaited:
             if sidecar := sidecars.pop(ended[0], None):
                 _report(f"the sidecar {sidecar['name']}", exit_code(ended[1]))
+                sidecar["exits"] = sidecar.get("exits", 0) + 1
+                if sidecar["exits"] == _CRASH_LOOP_EXITS:
+                    os.makedirs(sidecar["crash_mark"], exist_ok=True)
                 sidecars[_start(sidecar, _BACK_OFF_S)] = sidecar
         return exit_code(ended[1])
 

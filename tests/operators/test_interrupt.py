@@ -1,0 +1,24 @@
+"""A failed run whose confirmation is interrupted does not count as survived."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from kube_actors.operators import Diagnosis, InjectionPoint, Mask, OperatorTest, Verdict
+from kube_actors.operators.plan import Plan
+from kube_actors.operators.search.confirmation import Outcome
+from kube_actors.operators.search.exploration import _Runs
+from tests.operators.never_run import never_run
+from tests.operators.records import data, writing
+
+
+def test_a_run_is_counted_only_once_it_is_judged():
+    test = OperatorTest(never_run(), steps="wait 1s")
+    verdict = Verdict(writing(data(size="3")), Mask(), test=test)
+    record, faults = writing(data(size="1")), (InjectionPoint("kill:operator", 1),)
+    record.violate("final-state", "the size differs")
+    baseline = Mock(test=test, verdict=verdict, excuses=Mock(side_effect=KeyboardInterrupt))
+    outcome = Outcome(record, [Diagnosis("final-state", faults, record)])
+    with pytest.raises(KeyboardInterrupt):
+        _Runs(baseline, 1, Mock())._add(Plan(0, faults, ""), outcome)
+    assert (verdict.runs, verdict.covered) == (0, set())
