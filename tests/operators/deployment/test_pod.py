@@ -103,13 +103,10 @@ def test_a_webhook_that_never_answers_is_a_finding() -> None:
 @pytest.mark.system
 @pytest.mark.usefixtures("no_workloads")
 def test_an_optional_webhook_that_never_answers_is_a_warning() -> None:
-    objects = manifests()
-    for obj in objects:
-        obj.get("spec", {}).pop("conversion", None)
-        for hook in obj.get("webhooks", ()):
-            hook["failurePolicy"] = "Ignore"
-    operator, deployment = Program(OPERATOR, env={"BUG": "no-webhooks"}), read_deployment(objects)
-    record = run_once(OperatorTest(operator, deployment=deployment, steps=[widget(size=3)]), 0)
+    objects = rendered()
+    for hook in objects["MutatingWebhookConfiguration"]["webhooks"]:
+        hook["failurePolicy"] = "Ignore"
+    record = run(Program(OPERATOR, env={"BUG": "no-webhooks"}), objects)
     assert "no call of its webhook was answered" in record.violations["goal"].text
 
 
