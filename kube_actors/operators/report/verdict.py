@@ -166,7 +166,7 @@ class Verdict:
         if count := len(self.warnings):
             text += f", with {count} {'warning' if count == 1 else 'warnings'}"
         if self.passed and self._lacks_main_job:
-            return f"{text}, but it never did its main job: it wrote no object except the steps'"
+            return f"{text}, but it never did its main job: it at most updated your own objects"
         if self.passed and self.not_measured:
             return f"{text}, but some comparisons were not measured"
         return text
