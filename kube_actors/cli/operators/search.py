@@ -29,10 +29,10 @@ _SEEDS = 20
 @click.command(
     cls=RecordingCommand,
     sections={
-        "Usual options": "--python --operator --operator-image --from --example --setup --explore "
-        "--time --report",
+        "Usual options": "--python --operator --from --example --setup --explore --time --report",
         "Finding and saving the options": "--discover --dry-run --save-config --config",
-        "Running the operator": "--build --env --copy --interpreter --workdir --sandbox --account",
+        "Running the operator": "--operator-image --build --env --copy --interpreter --workdir "
+        "--sandbox --account",
         "Installing it, with --from": "--values --set --namespace --deployment --certificate "
         "--no-args --host-network",
         "Scenarios": "--step --record --scenario --list-scenarios",
