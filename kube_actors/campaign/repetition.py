@@ -1,4 +1,4 @@
-"""The repetition of a failed run, by which every bug finder confirms a failure."""
+"""Reruns a failed run to confirm the failure, for ``chaos run`` and ``test``."""
 
 from collections.abc import Callable, Iterable
 from typing import Generic, TypeVar
@@ -17,14 +17,14 @@ class Repetitions(Generic[R]):
 
     @property
     def recurrence(self) -> tuple[int, int]:
-        """In how many of how many repetitions the failure recurred."""
+        """The number of reruns that failed again, and the number of all reruns."""
         return len(self.failures), len(self.runs)
 
 
 def repeat(
     reruns: Iterable[R], fails: Callable[[R], object], *, counts_all: bool = False
 ) -> Repetitions[R]:
-    """Take runs from a lazy iterable until one ``fails``; with ``counts_all``, to its end."""
+    """Consume ``reruns`` up to the first run that ``fails``, or all runs with ``counts_all``."""
     runs: list[R] = []
     failures: list[R] = []
     for run in reruns:

@@ -32,7 +32,7 @@ def find_image(container: Object) -> str:
 
 
 def find_images(pod: Object, find: Callable[[Object], str]) -> tuple[dict[str, str], list[str]]:
-    """Return the image IDs for a ``StandalonePod``, and a note on each sidecar that lacks its own.
+    """Return each container's image ID, and a note for each sidecar whose image is missing.
 
     Raises ValueError if the main container or an init container lacks its image.
     """

@@ -12,7 +12,7 @@ from tests.operators.never_run import never_run
 from tests.operators.records import data, writing
 
 
-def test_a_run_is_counted_only_once_it_is_judged():
+def test_a_run_is_not_counted_if_its_confirmation_is_interrupted():
     test = OperatorTest(never_run(), steps="wait 1s")
     verdict = Verdict(writing(data(size="3")), Mask(), test=test)
     record, faults = writing(data(size="1")), (InjectionPoint("kill:operator", 1),)

@@ -63,6 +63,6 @@ def test_the_judge_and_the_search_write_no_sentence(folder):
     assert found == {}
 
 
-def test_the_checks_notice_a_violation_and_a_sentence():
+def test_the_structure_checks_detect_a_violate_call_and_a_sentence():
     tree = ast.parse('record.violate("alive", "it has ended too often")')
     assert (calls(tree, DECISIONS), sentences(tree)) == (["violate:1"], ["it has ended too often"])

@@ -193,7 +193,7 @@ def _lacks_image(error: click.UsageError) -> bool:
 
 
 def _has_real_setup(test: "OperatorTest") -> bool:
-    """Check whether the set-up has pods, which an operator may need to start, and their images."""
+    """Check whether the test's set-up has pods, and all of their images can be fetched."""
     try:
         fetch_images_of(test)
     except ValueError:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
 NOT_MEASURED = "kube_actors.not_measured"
-"""The key in ``Context.meta`` for lines on what the command had to leave out before its search."""
+"""The key in ``Context.meta`` for "not measured" lines that are known before the search starts."""
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
 _NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
 

@@ -315,7 +315,7 @@ def _operator_pod(workload: Object, container_name: str) -> Object:
 
 
 def _without_other_containers(whole_pod: Object) -> tuple[Object, list[str]]:
-    """Return the pod for which a local program stands in, and notes on what it lacks."""
+    """Return the pod that a local program replaces, and notes on the parts that will not run."""
     spec = (pod := deepcopy(whole_pod))["spec"]
     own, *sidecars = spec["containers"]
     others = [each.get("name", "") for each in (*(spec.pop("initContainers", ()) or ()), *sidecars)]

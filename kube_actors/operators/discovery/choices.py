@@ -57,12 +57,12 @@ class Candidate:
 
     @property
     def has_roles(self) -> bool:
-        """True if its installation has a role or a binding."""
+        """True if the candidate's manifests have a role or a role binding."""
         return self.deployment is not None and has_roles(self.deployment)
 
     @property
     def is_image(self) -> bool:
-        """True if it runs the operator's own image."""
+        """True if the candidate runs the operator's own image."""
         return _IMAGE in self.program
 
     def __str__(self) -> str:

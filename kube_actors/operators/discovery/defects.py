@@ -1,4 +1,4 @@
-"""Tells an error of the operator's own manifests from what a user has to supply."""
+"""Distinguishes errors in the operator's own manifests from inputs that a user must supply."""
 
 import re
 from collections.abc import Collection
@@ -15,7 +15,7 @@ _OF_THIS_MACHINE = ("PYTHONPATH", "ENABLE_WEBHOOKS")
 
 
 class Defects:
-    """Refuses the repairs that would hide an error of an installation. ``found`` names them."""
+    """Refuses workarounds that would hide an error in the manifests. ``found`` lists the errors."""
 
     def __init__(self, deployment: Deployment | None, inputs: Inputs) -> None:
         self.found: dict[str, None] = {}

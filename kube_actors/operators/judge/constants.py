@@ -15,7 +15,7 @@ from kube_actors.operators.record import (
 )
 
 _YEAR_2000_S = 946_684_800
-"""An earlier time is a zero value, which stands for "never"."""
+"""Times before the year 2000 are zero values that mean "never", so they stay masked."""
 
 VaryingLines = Mapping[str, tuple[bool, ...]]
 """For a field of ``Mask.learned`` with several lines of text, whether each line varies."""
@@ -47,13 +47,13 @@ def _unissued_values(record: Record) -> set[str]:
 
 
 def lines_of(value: Any, secret_lines: Mapping[str, Sequence[str]]) -> Sequence[str]:
-    """Split a field into lines; a Secret's value into their hashes. PEM is a single value."""
+    """Return a field's lines, or their hashes for a Secret's value. PEM text is not split."""
     text = str(value)
     return secret_lines.get(text) or ([text] if "-----BEGIN " in text else text.split("\n"))
 
 
 def varying_lines(values: Sequence[Sequence[str]]) -> tuple[bool, ...]:
-    """Return whether each line differs between runs, or () unless another line is constant."""
+    """Return for each line whether it differs between runs; () if no line is constant."""
     if len({len(lines) for lines in values}) > 1:
         return ()
     columns = list(zip(*values, strict=True))

@@ -13,7 +13,7 @@ _SECRETS, _EMPTY = ("", "secrets"), ("", digest(b""))
 
 
 class Replacement(NamedTuple):
-    """A new value of a password, in a later step than the old value, which a user could read."""
+    """A password change in a later step than its first write, so a user may have the old value."""
 
     difference: Difference
     is_after_restart: bool

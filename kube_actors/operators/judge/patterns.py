@@ -12,7 +12,7 @@ _SIMILARITY_MIN = 0.85
 
 
 def is_ignored(key: Key, path: str, patterns: Collection[str]) -> bool:
-    """Check whether one of the patterns matches a field, and none insists on the field."""
+    """Check whether an ignore pattern matches a field, and no ``!`` pattern matches that field."""
     is_matched = any(fnmatchcase(key.resource + path, pattern) for pattern in patterns)
     return is_matched and not is_insisted_on(key, path, patterns)
 

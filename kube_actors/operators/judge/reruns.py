@@ -1,4 +1,4 @@
-"""Judges a failed run by its repetitions, which wait much longer. Pure."""
+"""Decides from reruns with longer timeouts whether a failed run shows a bug. Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import TypeVar
@@ -26,7 +26,7 @@ def exempted_by_rerun(record: Record, rerun: Record) -> Iterator[Exempted]:
 
 
 def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
-    """Excuse what a restart changed, if a later restart changes nothing: time was the cause."""
+    """Exempt a change seen after a restart, if a later restart shows that a timer caused it."""
     if "idempotent" in later.violations or failures(later):
         return []
     differences = symptom_of(first.violations["idempotent"]).differences
@@ -34,7 +34,7 @@ def exempted_by_later_restart(first: Record, later: Record) -> list[Exempted]:
 
 
 def recovery_s(record: Record, rerun: Record, steps: int, *, real_time: bool) -> float:
-    """Return how long a passing repetition took to recover; 0 if it passed by chance."""
+    """Return the operator's recovery time in a passing rerun; 0 unless the extra time helped."""
     if rerun.violations or (real_time and rerun.lasted_s <= record.lasted_s):
         return 0.0
     began_s = ended_s = 0.0

@@ -73,7 +73,7 @@ def _exempted_files(record: Record, other: Record, ignored: Sequence[str]) -> It
 
 
 def exempted_as_late(record: Record, fault_free: Record, mask: Mask) -> Iterator[Exempted]:
-    """Yield the differences of a run that ends as a fault-free run with a longer wait does."""
+    """Exempt a run's differences, for a run that matches a fault-free run with a longer wait."""
     return (Exempted(VARIES, f"{key} {path}") for key, path, *_ in mask.compare(record, fault_free))
 
 

@@ -39,14 +39,14 @@ _VIOLATES: Final = {
 }
 """The incidents that violate an invariant by themselves."""
 _VOIDS_RUN: Final = (IncidentType.LIVELOCK, IncidentType.CLUSTER_ERROR)
-"""After these, a run cannot pass, whichever invariants the test leaves out."""
+"""The incidents that fail a run even if the test has turned their invariant off."""
 _EXITS_MAX, _EXITS_EXCUSED_PER_FAULT = 3, 3
-"""To exit and restart is a valid way to survive a fault."""
+"""The exits that count as a crash loop, and the further exits that each injected fault allows."""
 
 
 @frozen
 class Expectations:
-    """What a run must do: end as ``fault_free``, if there is one, and keep the test's invariants.
+    """The criteria for one run: the test's invariants, and the final state of ``fault_free``.
 
     ``steps`` is the number of the test's steps. The other attributes are those of the test.
     """
@@ -72,16 +72,16 @@ class Expectations:
         return self.mask.matters(change)
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether a longer wait has nothing to gain, if the ``wait`` ended like this."""
+        """Check whether all that the ``wait`` is for holds now, so that the run can go on."""
         return all(each.invariant in self.without for each in self._pending(record, wait))
 
     def may_stop_run(self, record: Record) -> bool:
-        """Check whether a run has failed by its latest incident."""
+        """Check whether the run's latest incident is a failure, which ends the run."""
         symptom = self._symptom(record, record.incidents[-1])
         return symptom is not None and symptom.invariant not in WARNINGS
 
     def symptoms(self, record: Record) -> Iterator[tuple[Symptom, Incident]]:
-        """Yield a run's symptoms up to its first failure, and those that no failure explains."""
+        """Yield symptoms up to the first failure; after it, only leaked secrets and broken runs."""
         has_failed = False
         for incident in record.incidents:
             if has_failed and incident.type not in (*_VOIDS_RUN, IncidentType.SECRET_LOGGED):
@@ -92,12 +92,12 @@ class Expectations:
                 yield symptom, incident
 
     def leaks(self, record: Record, remaining: tuple[Key, ...]) -> list[Key]:
-        """Return those of the ``remaining`` objects that should have gone with the user's."""
+        """Return the ``remaining`` objects that should have been deleted with their owners."""
         objects = record.objects if remaining else {}
         return [key for key in remaining if not self.mask.may_remain(key, objects)]
 
     def _symptom(self, record: Record, incident: Incident) -> Symptom | None:
-        """Return the first symptom of an incident at which ``record`` ends."""
+        """Return an incident's first symptom. ``record`` holds the run up to that incident."""
         for symptoms in (self._pending(record, incident), self._lasting(record, incident)):
             for symptom in symptoms:
                 if symptom.invariant not in self.without or incident.type in _VOIDS_RUN:

@@ -60,7 +60,7 @@ def race_between(record: Record, expected: Record, mask: Mask, racy: Variations)
 def difference_from(
     record: Record, fault_free: Record, mask: Mask, *, has_faults: bool = True
 ) -> Symptom | None:
-    """Return how a run ends unlike the fault-free run. If that takes no fault, it is a race."""
+    """Compare a run's final state with the fault-free run's. Without faults, report a race."""
     differences = tuple(mask.compare(record, fault_free))
     invariant = "final-state" if has_faults else "race"
     return Symptom(invariant, Flaw.DIFFERENCE, differences=differences) if differences else None
@@ -73,7 +73,7 @@ def fault_free_symptoms(record: Record, *, is_first: bool) -> Iterator[Symptom]:
 
 
 def exempted_as_rotation(symptom: Symptom, long_run: Record, mask: Mask) -> list[Exempted]:
-    """Excuse a replaced password, if a fault-free run that lasts as long replaces it too."""
+    """Exempt a replaced password, if an equally long fault-free run also replaces the password."""
     fields = {each.difference[:2] for each in replaced_passwords(long_run, mask.names)}
     return [symptom.exempted_as(VARIES)] if symptom.differences[0][:2] in fields else []
 
@@ -102,7 +102,7 @@ def missed_work(record: Record, first: Record, steps: int) -> Symptom | None:
 
 
 def has_fewer_objects(record: Record, first: Record) -> bool:
-    """Check whether a passing run ended before it made all that the first run's steps did."""
+    """Check whether a passing run ended with fewer created objects than the first run."""
     made = {work.key for work in real_work(first.moments) if not work.is_status}
     resources = {key.resource for key in made & first.end.keys()}
     expected, actual = (

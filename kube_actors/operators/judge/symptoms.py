@@ -82,7 +82,7 @@ class Symptom:
 
     @property
     def is_warning(self) -> bool:
-        """True if an operator may show this symptom on purpose, as long as it takes no fault."""
+        """True if this symptom is only a warning when it occurs in a fault-free run."""
         return self.invariant in WARNINGS and self.kind is not Flaw.REPLACED_PASSWORD
 
     def exempted_as(self, exemption: Exemption) -> Exempted:
@@ -92,7 +92,7 @@ class Symptom:
 
 
 class Ruling(NamedTuple):
-    """What the judge makes of some runs: a finding, a warning or neither, and their exemptions."""
+    """The result of judging runs: a finding, a warning or neither, and the exemptions used."""
 
     symptom: Symptom | None = None
     is_warning: bool = False

@@ -46,11 +46,11 @@ _EXEMPTION_OF: Final[dict[Doubt, Exemption]] = {
     Doubt.NOT_RETRIED: BOOKKEEPING,
     Doubt.IGNORES_UPDATES: BY_DESIGN,
 }
-"""The other doubts are about a missing server."""
+"""The exemption for each doubt. A doubt that is not listed gets ``NEEDS_SERVER``."""
 
 
 class Obstacle(Enum):
-    """A reason why a scenario could not be compared with direct creation."""
+    """Why a run that updates to a spec cannot be compared with a run that creates that spec."""
 
     OTHER_SPEC = auto()
     UNSATISFIABLE = auto()
@@ -65,7 +65,7 @@ class Unmeasured(NamedTuple):
 
     @property
     def exempted(self) -> list[Exempted]:
-        """The exemption for whatever differed, unless there was nothing to compare."""
+        """The exemption for the skipped comparison; none if the operator wrote nothing."""
         return [] if self.obstacle is Obstacle.NO_WORK else [Exempted(OTHER_INPUT, self.scenario)]
 
 
@@ -78,7 +78,7 @@ def scenario_failures(record: Record) -> list[str]:
 
 
 def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling:
-    """Judge the first failure of a scenario's run, given the run of the user's ``example``."""
+    """Decide whether a generated scenario's first violation is a finding or only a warning."""
     symptom = symptom_of(record.violations[scenario_failures(record)[0]])
     # Without its server the operator cannot finish even the example, so a deletion may wait too.
     lacks_server = obstacles(example, example_steps) or example.refusals
@@ -91,7 +91,7 @@ def judge_failure(record: Record, example: Record, example_steps: int) -> Ruling
 
 
 def _is_in_use(key: Key, record: Record) -> bool:
-    """Check whether the spec of another object of the user, which is not deleted, names ``key``."""
+    """Check whether the spec of another live custom object of the user has the name of ``key``."""
     others = (
         record.end[other] for other in record.supplied & record.end.keys() if is_custom(other)
     )
@@ -157,7 +157,7 @@ class TwoWays:
 
     @property
     def obstacle(self) -> Obstacle | None:
-        """Why a comparison of the runs would prove nothing, if it would not."""
+        """The reason why the two runs cannot be compared, or None if they can."""
         specs = [final_specs(run, self.direct_steps) for run in (self.changed, self.direct)]
         if specs[0] != specs[1] and specs[0].keys() == specs[1].keys():
             return Obstacle.OTHER_SPEC  # A webhook or the operator has added or dropped fields.
@@ -204,7 +204,7 @@ class TwoWays:
         return None
 
     def doubt(self, symptom: Symptom) -> Ruling | None:
-        """Return a warning in place of a confirmed finding, if these runs give reason for that."""
+        """Make a finding a warning if the update needs a server or kopf stopped retrying."""
         if calls := outside_calls(self.changed) - outside_calls(self.direct):
             has_real_pods = self.changed.images is not None
             return doubted(

@@ -139,7 +139,7 @@ class View:
         return compared
 
     def _constant_lines(self, field: str, value: Any) -> str | None:
-        """Return what is compared of a field that varies, if anything is."""
+        """Return a varying field with ``*`` for its varying lines; None if all of it is masked."""
         if self._secret_lines is None or not (varies := self._mask.varying_lines.get(field)):
             return None
         lines = lines_of(value, self._secret_lines)

@@ -53,7 +53,7 @@ def real_work(moments: Sequence[Moment]) -> Iterator[Work]:
 
 
 def has_done_main_job(record: Record, steps: int) -> bool:
-    """Check whether the steps led to more than statuses, and edits of the user's custom objects."""
+    """Check whether the operator did more than write statuses and edit the user's resources."""
     first_step = 1 if steps else 0
     for work in real_work([each for each in record.moments if first_step <= each.step <= steps]):
         is_own_input = is_custom(work.key) and work.key in record.supplied and work.change

@@ -1,4 +1,4 @@
-"""What a run observes besides requests and changes. Only the judge says whether that is a bug."""
+"""Events of a test run other than requests and changes, such as an exit or the end of a wait."""
 
 from enum import StrEnum, auto
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""Puts the judge's symptoms into words: as a record's violations, and as findings. Pure."""
+"""Builds the findings and ``Record.violations`` that users read, from typed symptoms. Pure."""
 
 from collections import Counter
 from typing import Any
@@ -116,7 +116,7 @@ class Diagnosis(Failure):
 
 
 def judged(record: Record, expectations: Expectations) -> Record:
-    """Return a run's record with the judge's view of it: its violations, leaks and hot loop."""
+    """Judge a run, and return its record with ``violations``, ``leaks`` and ``hot_loop`` set."""
     violations: dict[str, JudgedViolation] = {}
     for symptom, incident in expectations.symptoms(record):
         until_then = evolve(record, moments=record.moments[: incident.position])

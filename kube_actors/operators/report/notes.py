@@ -28,7 +28,7 @@ def abbreviate(items: Sequence[str], separator: str) -> str:
 
 
 def tolerated(failed: Collection[str], unchecked: Collection[str]) -> str:
-    """Name the invariants that fail without faults, and those that are off because of that."""
+    """Name the invariants that fail without faults, and the invariants turned off as a result."""
     note = f"the other runs tolerate what fails without faults ({', '.join(sorted(failed))})"
     return f"{note}, and do not check {', '.join(sorted(unchecked))}" if unchecked else note
 

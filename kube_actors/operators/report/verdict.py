@@ -125,7 +125,7 @@ class Verdict:
             self.matched_patterns |= matched_patterns(self.test, record, self.matched_patterns)
 
     def doubt_images(self, record: Record) -> None:
-        """Warn, once for each, of the images in a run of which an engine may have a newer build."""
+        """Add one warning for each image in a run that Docker or Podman may have rebuilt."""
         for symptom in schedules.doubted_images(record, self.test.without if self.test else ()):
             warning = diagnose(symptom, record)
             if all(known.id != warning.id for known in self.warnings):
@@ -173,7 +173,7 @@ class Verdict:
 
     @property
     def _lacks_main_job(self) -> bool:
-        """True if the operator only edited its input, and the user expects nothing of that."""
+        """True if the operator only edited the user's objects, and the test has no ``expect``."""
         if not self.test or self.test.expect:
             return False
         return not has_done_main_job(self.fault_free, len(self.test.steps))

@@ -40,7 +40,7 @@ _SYMPTOMS: Mapping[Flaw | IncidentType, str] = {
     ),
     Flaw.NEVER_REPAIRED: "not even a restart repairs its objects, which may be intended: {damage}",
 }
-"""Any other symptom is described by the message that it came with."""
+"""The template for each kind of symptom. A kind that is not listed prints its ``subject``."""
 _DOUBTS: Mapping[Doubt, str] = {
     Doubt.OFFLINE: "it may be waiting for its server",
     Doubt.NEEDS_SERVER: "the update may need a real server: {listed}",

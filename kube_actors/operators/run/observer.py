@@ -112,7 +112,7 @@ class Observer:
         return self._next_moment
 
     def observe(self, incident: Incident) -> None:
-        """Record an incident, and end the scenario if the judge needs no more of it."""
+        """Record an incident, and cancel the scenario if the incident fails the run."""
         add_incident(self._record, incident)
         if self.may_stop():
             self.scenario.cancel()

@@ -71,7 +71,7 @@ _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 
 
 class Judge(Protocol):
-    """What a run asks, to know when it may stop waiting."""
+    """The interface through which a run asks whether it may stop waiting."""
 
     @property
     def fault_free(self) -> Record | None:
@@ -81,7 +81,7 @@ class Judge(Protocol):
         """Check whether a change alters anything that is compared."""
 
     def may_stop_waiting(self, record: Record, wait: Incident) -> bool:
-        """Check whether a longer wait has nothing to gain, if the ``wait`` ended like this."""
+        """Check whether all that the ``wait`` is for holds now, so that the run can go on."""
 
     def may_stop_run(self, record: Record) -> bool:
         """Check whether the run's latest incident makes the rest of the scenario useless."""
@@ -306,7 +306,7 @@ class OperatorRun(ClusterRun[Record]):
 
     @contextmanager
     def observing(self) -> Iterator[None]:
-        """End the scenario once the judge has seen enough, and record the state at that moment."""
+        """End the scenario at its first failure, and record the cluster's state at that moment."""
         with self._observer.scenario:
             yield
         self.cluster.app.faults.listeners.clear()
@@ -470,7 +470,7 @@ class OperatorRun(ClusterRun[Record]):
         return Incident(kind, stuck=stuck, names=tuple(finalizers))
 
     async def _await(self, wait: Callable[[], Incident]) -> Incident:
-        """Wait until the judge is satisfied or the time is up, and record how the wait ended."""
+        """Wait until the expected state holds or the time is up, and record how the wait ended."""
 
         @lru_cache(1)
         def may_stop(incident: Incident, changes: int) -> bool:

@@ -1,4 +1,4 @@
-"""Waiting, during a run, until the operator is quiescent or the judge is satisfied."""
+"""Waits during a test run until the operator is idle, or the expected state is reached."""
 
 from collections.abc import Callable, Collection
 

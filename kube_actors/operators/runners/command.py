@@ -229,7 +229,7 @@ class Process:
         self._group.signal(signal.SIGKILL)
 
     def busy(self) -> bool:
-        """Return True if one of its processes is using a CPU, or is waiting for one."""
+        """Return True if any of the operator's processes is running or waiting for a CPU."""
         # The jump that has woken us may have woken the operator too, and may do so every time.
         (began_s, before_s), skipped_s = self._last_look, skipping_status().skipped_s
         self._last_look = anyio.current_time(), skipped_s

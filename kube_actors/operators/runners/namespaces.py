@@ -48,7 +48,7 @@ class Namespaces:
         self._lock = anyio.Lock()
 
     def command(self, words: Sequence[str], *, is_pod: bool = False) -> list[str]:
-        """Return the command that runs ``words`` in the namespaces. A pod builds its own roots."""
+        """Wrap ``words`` to run in the namespaces. With ``is_pod``, no root directory is set up."""
         if self._is_bare:
             return list(words)
         arguments = [str(self._stage.directory), str(self.api_port)]

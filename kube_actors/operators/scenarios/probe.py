@@ -38,7 +38,7 @@ _RECENT_MAX = 16
 _CONTROLS_MAX = 6
 """The number of other fields that are updated to see whether an operator reacts to any."""
 _RESYNC_S, _STRIDE_S = 3900.0, 2.5
-"""The wait for a periodic repair, which may come hourly, and the jumps of skipped time in it."""
+"""How long to wait for an hourly resync, and the least jump of skipped time during that wait."""
 
 
 @frozen
@@ -91,7 +91,7 @@ class Prober:
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Diagnosis] = ()) -> Probe:
-        """Run a scenario, and confirm a violation. Causes that are ``known`` save costly runs."""
+        """Run a scenario and confirm its violation, with fewer reruns for ``known`` findings."""
         self._known = known
         self._exempted = set()
         try:
@@ -179,7 +179,7 @@ class Prober:
 
     @property
     def _can_await_resync(self) -> bool:
-        """True if an hour passes quickly, and no costly run has shown that it changes nothing."""
+        """True if time is virtual or skipped, and the search has no ``drift`` finding yet."""
         operator = self._test.operator
         is_known = any(finding.invariant == DRIFT for finding in self._known)
         return getattr(operator, "skips_idle", not operator.real_time) and not is_known
@@ -196,7 +196,7 @@ class Prober:
         return self.mask.learn(direct, self._run(steps, seed=1))
 
     def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
-        """If the runs cannot be compared, try another way: the same spec, or more time."""
+        """If the runs cannot be compared, rerun with the same final spec or with a longer wait."""
         if ways.obstacle is updates.Obstacle.OTHER_SPEC:
             steps = ways.steps_to_same_spec()
             with suppress(StepRejected):

@@ -270,7 +270,7 @@ class Baseline:
         return True
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Return the finding and the warning, if the fault-free run is wrong and not ``record``."""
+        """Return a finding or a warning if ``record`` is right and the fault-free run is wrong."""
         verdict = self.verdict
         if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
@@ -382,7 +382,7 @@ class Baseline:
             verdict.mask = verdict.mask.hide(racy)
 
     def _report_race(self, racy: schedules.Variations) -> bool:
-        """Repeat the runs that disagree with a much longer wait; False if one was only slow."""
+        """Rerun the differing runs with a longer wait; return whether a race was reported."""
         values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
         # Run 0 is the first, which waits longer. Run 1 is the reference.
         disagreeing = [

@@ -105,7 +105,7 @@ class Attempt:
     def _with_recurrence(
         self, findings: Sequence[Diagnosis], faults: Faults, made: Sequence[Record]
     ) -> list[Diagnosis]:
-        """Count how often each violation recurs in the repetitions ``made``, and in cheap ones."""
+        """Count how often each violation recurs in ``made``; on skipped time, rerun more."""
         missing = (
             _REPETITIONS - len(made) if getattr(self.test.operator, "skips_idle", False) else 0
         )

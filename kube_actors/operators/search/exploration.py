@@ -323,7 +323,7 @@ class _Runs:
         verdict.results.append(result)
 
     def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
-        """Drop what is possible without faults, and a final state as after direct creation."""
+        """Drop a finding that also occurs without faults, or that matches direct creation."""
         if finding.invariant == "idempotent" and self._baseline.rotates(finding):
             return []
         if finding.invariant != "final-state":

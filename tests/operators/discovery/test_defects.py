@@ -72,7 +72,7 @@ def test_only_what_a_user_would_supply_is_made_up(option, value, container, is_a
     ("verb", "code", "is_allowed"),
     [("create", 403, False), ("list", 403, False), ("create", 422, False), ("get", 404, True)],
 )
-def test_no_object_takes_the_place_of_a_failed_request(verb, code, is_allowed):
+def test_discovery_makes_up_no_object_whose_request_failed(verb, code, is_allowed):
     record = Record(0, [Moment(0, 1, Traced(at_s=0, verb=verb, resource="secrets", code=code))])
     defects = Defects(read_deployment(manifests({})), Candidates({}).inputs)
     secret = minimal("v1", "Secret", {"name": "a"})
@@ -162,7 +162,7 @@ def test_a_named_program_keeps_the_options_that_go_with_it(name, expected):
 
 @pytest.mark.parametrize("folder", [".", "shop"])
 @pytest.mark.parametrize("has_python", [False, True])
-def test_an_environment_among_the_source_hides_nothing(folder, has_python):
+def test_a_virtual_environment_in_the_repository_hides_no_source_file(folder, has_python):
     files = {"op.py": HANDLERS, "pyvenv.cfg": "", "lib/site-packages/a.py": HANDLERS}
     files |= {"bin/python": ""} if has_python else {}
     repository({f"{folder}/{name}": text for name, text in files.items()})

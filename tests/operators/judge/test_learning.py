@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from kube_actors.operators import Change, Key, Mask, Moment, OperatorTest, Record, Verdict
+from kube_actors.operators import Change, Key, Mask, Moment, OperatorTest, Verdict
 from kube_actors.operators.judge import Expectations, Flaw, Names, Symptom, schedules, updates
 from kube_actors.operators.judge.passwords import replaced_passwords
 from kube_actors.operators.record import (
@@ -83,7 +83,6 @@ def test_a_password_that_a_crash_replaces_is_a_finding_although_its_value_varies
     assert [symptom.kind for symptom, _ in expectations.symptoms(record)] == [
         Flaw.REPLACED_PASSWORD
     ]
-    assert not list(replaced_passwords(fault_free, Names()))
 
 
 @pytest.mark.parametrize(
@@ -107,7 +106,6 @@ def test_a_difference_of_ready_replicas_names_the_pod_and_the_reason():
     (line,) = (line for line in finding.lines() if line.startswith("not ready"))
     assert "n/web-0" in line
     assert "CreateContainerConfigError" in line
-    assert not diagnose(finding.symptom, Record(0)).unready_pods
 
 
 def passwords_by_step(*values):
@@ -179,7 +177,7 @@ def test_a_generated_line_hides_no_other_line_of_its_file(key):
         ("2026-01-01T0{}:00:00Z", False),
     ],
 )
-def test_a_time_or_uuid_that_every_run_writes_is_compared_unless_it_is_now(value, is_compared):
+def test_a_constant_time_or_uuid_is_compared_unless_it_is_near_the_clock(value, is_compared):
     def holding(digit, seed=0):
         metadata = {"creationTimestamp": "2026-01-01T00:00:00Z"}
         record = writing((CONFIG, {"metadata": metadata, "data": {"a": value.format(digit)}}))

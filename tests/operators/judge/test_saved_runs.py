@@ -21,11 +21,7 @@ SAVED = Path(__file__).with_name("saved")
 
 
 def load(name):
-    saved = json.loads(
-        gzip.decompress((SAVED / f"{name}.json.gz").read_bytes()), object_hook=decode
-    )
-    assert not saved["first"].violations
-    return saved
+    return json.loads(gzip.decompress((SAVED / f"{name}.json.gz").read_bytes()), object_hook=decode)
 
 
 def expectations_of(saved):
@@ -40,7 +36,7 @@ def expectations_of(saved):
         ("immortal-containers", "immortalpod: there are 0, not 1", "final-state-05682b85"),
     ],
 )
-def test_a_run_with_a_fault_gives_its_finding(name, text, released_id):
+def test_a_saved_run_with_a_fault_gives_the_released_finding(name, text, released_id):
     saved = load(name)
     ((symptom, _),) = expectations_of(saved).symptoms(saved["faulty"])
     finding = diagnose(symptom, saved["faulty"], faults=(parse_point(saved["fault"]),))

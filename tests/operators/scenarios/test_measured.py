@@ -79,7 +79,7 @@ def test_runs_without_any_work_are_not_measured():
     assert "path-independence" not in verdict.evidence.checked
 
 
-def test_an_example_with_a_generated_name_gets_one_that_updates_can_use():
+def test_an_example_with_generate_name_gets_a_fixed_name():
     example = widget(size=3) | {"metadata": {"generateName": "job-"}}
     test = OperatorTest(never_run(), setup=CRD, example=example)
     assert test.example.text == "apply widget/job-example"

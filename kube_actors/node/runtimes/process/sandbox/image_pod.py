@@ -29,7 +29,7 @@ def pod_command(
     shares_processes: bool = False,
     more_arguments: Sequence[str] = (),
 ) -> list[str]:
-    """Return a command that starts the containers in order, and ends with the last of them.
+    """Return a command that starts the containers in order, and exits when the last one exits.
 
     Each ``image`` is an ID in the store. An init container completes once for each ``directory``,
     and any other container is restarted when it exits. The last gets ``more_arguments`` after its

@@ -33,7 +33,7 @@ _CRASH_LOOP_EXITS = 3
 
 
 def main(path: str) -> NoReturn:
-    """Run the orders in a ``marshal`` file; exit with the main container's code, or with 126."""
+    """Run the containers in a ``marshal`` file; exit with the main container's code or 126."""
     with open(path, "rb") as file:
         orders = marshal.load(file)
     for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGINT, signal.SIGCHLD):
