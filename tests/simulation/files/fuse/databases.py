@@ -5,6 +5,7 @@ import http.client
 import json
 import multiprocessing
 import os
+import signal
 import sqlite3
 import subprocess
 import time
@@ -253,6 +254,8 @@ def _load_and_cut(database, disk, number: int, random: Random) -> tuple[list[int
     with open(read_end, "rb") as lines:
         keys = [int(lines.readline()) for _ in range(random.randint(1, 100))]
         pause(random.uniform(0, 0.005))
+        for writer in writers:  # As a node halts its pods, so that no writer outlives the power.
+            os.kill(writer.pid, signal.SIGSTOP)
         undone = disk.cut_power(str(random.random())) or ()
         for writer in writers:
             writer.kill()
@@ -262,11 +265,17 @@ def _load_and_cut(database, disk, number: int, random: Random) -> tuple[list[int
 
 
 def cut_repeatedly(
-    directory: Path, database, seeds: range, *, on_ext4: bool = False, until_damage: bool = False
+    directory: Path,
+    database,
+    seeds: range,
+    *,
+    on_ext4: bool = False,
+    until_damage: bool = False,
+    defect: str = "",
 ) -> list[Cut]:
     """Cut the power once for each seed. Stop early if the database is corrupt."""
     kernel.mount("none", "/dev/shm", "tmpfs", 0)  # A killed PostgreSQL leaves its shared memory.
-    disk = Ext4Disk(directory) if on_ext4 else FuseDisk(directory)
+    disk = Ext4Disk(directory) if on_ext4 else FuseDisk(directory, defect)
     database.create(disk.root)
     disk.write_back()
     cuts, expected = [], {}

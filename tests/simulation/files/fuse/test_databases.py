@@ -50,6 +50,24 @@ def test_a_database_keeps_every_acknowledged_write(database):
     assert_survives(database, range(2))
 
 
+_SLOW_REMOVAL = """
+import time
+from kube_actors.simulation.files.fuse.directories import Directories
+unlink = Directories.unlink
+Directories.unlink = lambda *arguments: time.sleep(0.01) or unlink(*arguments)
+"""
+
+
+def test_a_writer_acknowledges_nothing_after_the_power_cut():
+    """SQLite skips the sync of a directory that it cannot open, and reports success.
+
+    The slow removal makes the power fail between the removal of the journal and that sync.
+    """
+    database = Sqlite("synchronous=EXTRA")
+    cuts = isolated(cut_repeatedly, database, range(1, 5), defect=_SLOW_REMOVAL)
+    assert [cut.lost for cut in cuts] == [[]] * 4
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("database", SAFE)
