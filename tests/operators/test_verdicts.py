@@ -386,3 +386,26 @@ def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
         str(1 + two_findings.runs),
         str(two_findings.broken),
     )
+
+
+@pytest.mark.system
+def test_a_verdict_names_the_pod_that_a_missing_claim_keeps_unready() -> None:
+    async def reconcile(client: Client, database: Object) -> None:
+        claim = f"data-{database['spec']['size']}"
+        storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        with suppress(StatusError):
+            await client.apply(child(database, claim, "PersistentVolumeClaim", spec=storage))
+        if claim != "data-1":
+            with suppress(StatusError):
+                await client.delete("persistentvolumeclaims", "data-1")
+        volume = {"name": "data", "persistentVolumeClaim": {"claimName": claim}}
+        pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [volume]}
+        template = {"metadata": {"labels": {"app": "db"}}, "spec": pod}
+        spec = {"selector": {"matchLabels": {"app": "db"}}, "template": template}
+        await client.apply(child(database, "db", "StatefulSet", apiVersion="apps/v1", spec=spec))
+
+    lost_claim = "api-status:500,step=2,verb=patch,resource=persistentvolumeclaims"
+    verdict = verdict_on(polling(reconcile), steps=RESIZE, inject=lost_claim)
+    (line,) = (line for line in str(verdict).splitlines() if "not ready:" in line)
+    assert "default/db-0" in line
+    assert "data-3" in line
