@@ -22,7 +22,6 @@ from kube_actors.operators.judge import (
     is_repaired,
     judge_repair,
     matched_patterns,
-    reruns,
     review,
     unmet_goals,
     updates,
@@ -31,7 +30,7 @@ from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extende
 from kube_actors.operators.record import Record
 from kube_actors.operators.report import Diagnosis, diagnose
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
-from kube_actors.operators.search import Checkpoints, run_once
+from kube_actors.operators.search import Checkpoints, confirmation, run_once
 
 _RECENT_MAX = 16
 """The number of runs that are kept, as several scenarios may need the same."""
@@ -136,10 +135,10 @@ class Prober:
 
     def _with_more_time(self, record: Record, steps: Sequence[Step]) -> Record:
         """Return the run if it passed, and else its repetition with a longer wait."""
-        if updates.scenario_failures(record):
-            hurried, record = record, self._run(steps, longer=True)
-            self._exempted.update(reruns.exempted_by_rerun(hurried, record))
-        self._exempted.update(review.exempted_in(record, self.mask))
+        record, slow = confirmation.confirm_fault_free(
+            record, lambda: self._run(steps, longer=True), updates.scenario_failures
+        )
+        self._exempted.update(slow, review.exempted_in(record, self.mask))
         return record
 
     def _failed(self, probe: Probe, record: Record) -> Probe:

@@ -51,6 +51,7 @@ from kube_actors.operators.record import (
 )
 from kube_actors.operators.report import Diagnosis, Verdict, diagnose, judged, notes
 from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.first_run import cache_slot, make_first_run, relaxed
 from kube_actors.operators.search.single_run import run_once
 
@@ -351,10 +352,11 @@ class Baseline:
 
     def _confirm_and_report(self, record: Record) -> Record:
         """Report a run's violations. Unless they are of safety, retry it with more time first."""
-        if reruns.may_be_slow(record):
-            (rerun,) = self._run([record.seed], extended(self.test, self._timing))
-            self.verdict.exempted.update(reruns.exempted_by_rerun(record, rerun))
-            record = rerun
+        seeds, timing = [record.seed], extended(self.test, self._timing)
+        record, slow = confirm_fault_free(
+            record, lambda: self._run(seeds, timing)[0], reruns.may_be_slow
+        )
+        self.verdict.exempted.update(slow)
         self.verdict.fault_free_runs += 1
         self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
         self._report(record)

@@ -4,7 +4,7 @@ This is the task of a worker process. A violation is confirmed by a run that wai
 an operator that is only slow to recover is not reported.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from attrs import evolve, frozen
 
@@ -34,6 +34,16 @@ class Outcome:
     unconfirmed: Sequence[Diagnosis] = ()
     recovery_s: float = 0.0
     exempted: Sequence[Exempted] = ()
+
+
+def confirm_fault_free(
+    record: Record, longer_run: Callable[[], Record], is_suspect: Callable[[Record], object]
+) -> tuple[Record, set[Exempted]]:
+    """Repeat a suspect run with more time; return the run that counts, and what was only slow."""
+    if not is_suspect(record):
+        return record, set()
+    rerun = longer_run()
+    return rerun, set(reruns.exempted_by_rerun(record, rerun))
 
 
 @frozen

@@ -10,6 +10,7 @@ from kube_actors.operators.plan import OperatorTest, extended, initial_timing, v
 from kube_actors.operators.record import WARNINGS, Record, Timing, failures
 from kube_actors.operators.report import judged
 from kube_actors.operators.run_cache import Cache
+from kube_actors.operators.search.confirmation import confirm_fault_free
 from kube_actors.operators.search.single_run import check_start, run_once
 
 _CONSEQUENCES = {
@@ -31,10 +32,11 @@ def make_first_run(
     # Seed 0 comes later: the first run of a process is that in which libraries are imported.
     first = _first_run(cache, test)
     idle = test.steps and not first.wrote and "progress" not in test.without
-    exempted: set[Exempted] = set()
-    if idle or reruns.may_be_slow(first):
-        hurried, first = first, _first_run(cache, test, timing=extended(test, initial_timing(test)))
-        exempted.update(reruns.exempted_by_rerun(hurried, first))
+    first, exempted = confirm_fault_free(
+        first,
+        lambda: _first_run(cache, test, timing=extended(test, initial_timing(test))),
+        lambda record: idle or reruns.may_be_slow(record),
+    )
     check_start(test, first)
     mask = Mask(test.uncompared, varying.learned, given=test.given | varying.given)
     mask = evolve(mask, varying_lines=varying.varying_lines).learn_standing(first)
