@@ -83,13 +83,15 @@ class NodeState:
     """A node's status.
 
     ``up`` is True if the node is running, whatever its ``Ready`` condition says. ``why`` is that
-    condition's message while it is not true.
+    condition's message while it is not true. An ``outdated`` node has not caught up with a restore
+    of the store, so its condition is the snapshot's.
     """
 
     ready: bool
     up: bool
     unschedulable: bool
     why: str = ""
+    outdated: bool = False
 
 
 @frozen
@@ -141,6 +143,9 @@ class ClusterStatus:
         groups |= {
             "unreachable": self.silent_parts,
             "not Ready": [f"node/{name}" for name, node in self.nodes.items() if not node.ready],
+            "not heard from since the restore": [
+                f"node/{name}" for name, node in self.nodes.items() if node.ready and node.outdated
+            ],
         }
         return [f"{_listed(names)} {problem}" for problem, names in groups.items() if names]
 

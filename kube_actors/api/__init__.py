@@ -77,7 +77,7 @@ from kube_actors.api.kinds import (
 from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
-from kube_actors.api.resource_versions import restored_between
+from kube_actors.api.resource_versions import RESTORE_STEP, restored_between
 from kube_actors.api.script_annotations import annotation_problem, annotation_seconds
 from kube_actors.api.sharing import remembered, shared_condition, shared_labels
 from kube_actors.api.simulated import (
@@ -103,6 +103,7 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "RESTORE_STEP",
     "JsonPath",
     "JsonPathError",
     "MissingElement",

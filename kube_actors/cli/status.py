@@ -95,6 +95,8 @@ def render_status(status: ClusterStatus) -> list[str]:
         state = "Ready" if node.ready else f"NotReady: {node.why}".rstrip(": ")
         if node.unschedulable:
             state += ",SchedulingDisabled"
+        if node.ready and node.outdated:
+            state += " (in the snapshot)"
         if not node.up:
             state += " (down)"
         lines.append(_row(name, state))

@@ -40,12 +40,14 @@ from kube_actors.store import (
     LostLog,
     MemberConfig,
     Store,
+    StoreClient,
     member_address,
     run_member,
 )
 from kube_actors.store.group import LogReplaced
 
 if TYPE_CHECKING:
+    from kube_actors.cluster.restored_store import Restore
     from kube_actors.store.member.pluggable import ProtocolGroup
 
 logger = logging.getLogger(__name__)
@@ -73,6 +75,8 @@ class MasterPlan:
         schedules: If false, the scheduler's actor is idle.
         group: The protocol that the store runs on, if it is not the default Raft.
         livelocked: Called if the store member keeps virtual time from passing.
+        restored: If given, resourceVersions keep growing across a restore of the store. It is
+            called with the group's restore before the API server starts.
     """
 
     number: int
@@ -94,6 +98,7 @@ class MasterPlan:
     schedules: bool = True
     group: "ProtocolGroup | None" = None
     livelocked: Callable[[Livelock], object] = lambda error: None
+    restored: "Callable[[Restore], None] | None" = None
 
     @property
     def name(self) -> str:
@@ -267,6 +272,17 @@ async def _schedule(actor: Actor, plan: MasterPlan) -> None:
         logger.warning("%s: another master has joined, so leader election is now on", actor.address)
 
 
+async def _engine_of(actor: Actor, plan: MasterPlan) -> Engine | None:
+    """Return what creates the API server's store client, or None for the default client."""
+    if plan.restored is None:
+        return plan.engine
+    from kube_actors.cluster.restored_store import OffsetStore, find_restore
+
+    store = StoreClient(actor, plan.stores, learn=True)
+    plan.restored(restore := await find_restore(store, actor.clock))
+    return lambda _: OffsetStore(store, restore.offset) if restore.offset else store
+
+
 def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list[Child]:
     number, timings, scheduling = plan.number, plan.timings, _scheduler_config(plan)
 
@@ -283,7 +299,7 @@ def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list
         lease = scheduling.lease_name if scheduling.election else ""
         config = attrs.evolve(plan.api, stores=plan.stores, scheduler_lease=lease)
         try:
-            await run_apiserver(actor, config, store=plan.engine, serving=serving)
+            await run_apiserver(actor, config, store=await _engine_of(actor, plan), serving=serving)
         finally:
             door.closed(number)
 

@@ -9,6 +9,7 @@ from math import ceil, inf
 
 import anyio
 import orjson
+from attrs import evolve
 
 from kube_actors.actor import ActorEnded, ActorError
 from kube_actors.actor.loop import growing
@@ -183,6 +184,21 @@ async def node_states(
     except (StatusError, ActorError):
         pass
     return {node["metadata"]["name"]: node_state(node, is_up) for node in nodes}
+
+
+def with_outdated_nodes(
+    nodes: dict[str, NodeState], faults: Faults, restored_at: int
+) -> dict[str, NodeState]:
+    """Mark the nodes that have not renewed their Lease since the revision ``restored_at``.
+
+    After a restore, a kubelet renews its Lease only once it has listed its pods again.
+    """
+    outdated = {
+        entry.name
+        for entry in cached(faults.machines, "leases")
+        if entry.namespace == "kube-node-lease" and entry.revision < restored_at
+    }
+    return {name: evolve(node, outdated=name in outdated) for name, node in nodes.items()}
 
 
 def node_state(node: Object, is_up: Callable[[str], bool]) -> NodeState:

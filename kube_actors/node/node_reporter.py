@@ -12,7 +12,7 @@ from contextlib import suppress
 import anyio
 
 from kube_actors.actor import ActorError, Clock, log_event
-from kube_actors.api import Object, StatusError, restored_between
+from kube_actors.api import RESTORE_STEP, Object, StatusError, restored_between
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.registration import (
@@ -60,6 +60,7 @@ class NodeReporter:
         self._client = client.with_timeouts(attempt_s=attempt_s)
         self._clock = clock
         self._uid = ""
+        self._pods_revision = 0
         self._registered = False
         self._lease_version = ""
         self._status_at = 0.0
@@ -88,6 +89,9 @@ class NodeReporter:
             if is_due or self._told_images != self._images or await self._is_outdated():
                 await self._report_node(now)
                 self._status_at = now + config.status_report_s
+            if self._has_lost_pods():
+                self.due_at = self._clock.now() + min(1.0, config.lease_renew_s)
+                return False
             await self._renew()
         except (StatusError, ActorError) as error:
             if isinstance(error, StatusError) and error.code == _NOT_FOUND:
@@ -111,8 +115,16 @@ class NodeReporter:
         ``revision`` is the latest store revision that the kubelet has seen. A Node that somebody
         deleted is not registered again.
         """
+        self._pods_revision = revision or self._pods_revision
         if not self._uid and restored_between(int(self._version or 0), revision):
             self._registered = False
+
+    def _has_lost_pods(self) -> bool:
+        """Check whether the kubelet's pods are from before a restore that its Node has seen.
+
+        Such a node must not look alive. No watch lags by half a step for another reason.
+        """
+        return 0 < self._pods_revision < int(self._version or 0) - RESTORE_STEP // 2
 
     async def follow_images(self, runtime: ImageLister) -> None:
         """Poll the runtime's images for the next heartbeat to report, until cancelled."""

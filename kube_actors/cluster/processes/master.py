@@ -74,7 +74,8 @@ from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirector
 from kube_actors.cluster.processes.quorums import MasterNetwork
 from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.processes.store_errors import read_store_errors, serve_store_error
-from kube_actors.cluster.readiness import node_states
+from kube_actors.cluster.readiness import node_states, with_outdated_nodes
+from kube_actors.cluster.restored_store import Restore
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.faults import Pause
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
@@ -143,6 +144,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
         self._store_errors: dict[int, str] = {}
+        self._restore = Restore()
         self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
         self._wiring: PodNetwork
@@ -187,10 +189,13 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         masters = {f"master/{number}": self._master_state(number) for number in members}
         current = [n for n in (self.number, *members) if (s := members.get(n)) and not s.read_only]
         client = self._client_of(next(iter(current), self.number))
+        nodes = await node_states(client, self._faults, self._knows_node)
+        if self._restore.revision:
+            nodes = with_outdated_nodes(nodes, self._faults, self._restore.revision)
         return ClusterStatus(
             self.health.describe(),
             masters,
-            await node_states(client, self._faults, self._knows_node),
+            nodes,
             dns_endpoint(self._wiring.dns),
             self._faults.partitions,
             self._faults.describe(),
@@ -203,7 +208,8 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         machine, name = Machine(f"master/{number}"), self.master_list.places.get(number, "")
         if number == self.number:
             own = self._machine
-            return MasterState(own.supervisor is not None, own.running(), own.trouble, name)
+            is_up, serves = own.supervisor is not None, bool(self.app.masters())
+            return MasterState(is_up, own.running(), own.trouble, name, serves)
         known = [part for part in machine.parts() if self.network.knows(Address(part))]
         paused = {
             target
@@ -330,6 +336,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             scheduler=self.options.scheduler,
             joined=self._joined,
             raft=self.options.raft,
+            restored=self._note_restore,
         )
 
         async def run(actor: Actor) -> None:
@@ -337,6 +344,9 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             await run_master(system, plan, self._machine, self.app)
 
         root.start(Child(plan.name, run))
+
+    def _note_restore(self, restore: Restore) -> None:
+        self._restore = restore
 
     def _follow(self, places: tuple[int, ...]) -> None:
         self.health.follow(places)
