@@ -195,7 +195,7 @@ def with_outdated_nodes(
     """
     outdated = {
         entry.name
-        for entry in cached(faults.machines, "leases")
+        for entry in cached(faults.machines, "leases", "coordination.k8s.io")
         if entry.namespace == "kube-node-lease" and entry.revision < restored_at
     }
     return {name: evolve(node, outdated=name in outdated) for name, node in nodes.items()}

@@ -94,6 +94,7 @@ class Terminal:
         self._state = ""
         self._prefix: list[str] = []
         self._starting: list[tuple[subprocess.Popen[bytes], Path]] = []
+        self._jobs: list[subprocess.Popen[bytes]] = []
         self._servers = ExitStack()
         self._logs = 0
 
@@ -112,6 +113,13 @@ class Terminal:
         """Run one command. A server is left running, and is ready before the next command."""
         if re.match(r"cd |export |\w+=\"", command):
             self._state += f"{command}\n"
+        elif re.fullmatch(r"(kill|wait)( %\d+)+", command):
+            for number in re.findall(r"\d+", command):
+                job = self._jobs[int(number) - 1]
+                if command.startswith("kill"):
+                    job.terminate()
+                else:
+                    assert job.wait(TIMEOUT_S) == 0
         elif _SERVER.match(command):
             if command.startswith("kube-actors up") and " --listen " not in command:
                 command += " --listen 127.0.0.1:0"  # The default port may be taken.
@@ -119,7 +127,9 @@ class Terminal:
             log = self._directory / f"server-{self._logs}.log"
             process = self._servers.enter_context(self._serving(command.removesuffix("&"), log))
             self._starting.append((process, log))
-            if not command.endswith("&"):
+            if command.endswith("&"):
+                self._jobs.append(process)
+            else:
                 self._await_servers()
                 assert [line for line in shown if not shows(log.read_text(), line)] == []
         else:

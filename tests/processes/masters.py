@@ -7,6 +7,7 @@ import os
 import signal
 import ssl
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -119,10 +120,24 @@ def configmap(name: str, **data: str) -> dict[str, Any]:
 
 
 class Process:
-    """One `kube-actors` process; its output is read as it comes."""
+    """One `kube-actors` process; its output is read as it comes.
 
-    def __init__(self, arguments: Sequence[str], prefix: Sequence[str] = ()) -> None:
-        self._process = Forked(arguments, network=prefix)
+    ``release`` is a directory with another version of the package, which then runs instead.
+    """
+
+    def __init__(
+        self, arguments: Sequence[str], prefix: Sequence[str] = (), release: Path | None = None
+    ) -> None:
+        if release is None:
+            self._process = Forked(arguments, network=prefix)
+        else:
+            self._process = subprocess.Popen(
+                [sys.executable, "-u", "-m", "kube_actors", *arguments],
+                cwd=release,
+                env={**os.environ, "PYTHONDONTWRITEBYTECODE": ""},
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+            )
         self.lines: list[str] = []
         self._changed = threading.Condition()
         self._ended = False
