@@ -118,6 +118,22 @@ def pytest_runtest_protocol():
             logger.setLevel(level)
 
 
+@pytest.fixture(autouse=True)
+def forbidden_addresses():
+    """Fail a test in which a node breaks a rule for which TCP would disconnect the node."""
+    records = []
+    logger = logging.getLogger("kube_actors.actor.restricted_network")
+
+    def keep(record):
+        records.append(record.getMessage())
+        return True
+
+    logger.addFilter(keep)
+    yield records
+    logger.removeFilter(keep)
+    assert not records
+
+
 def pytest_runtest_setup():
     """A seeded run begins with a full collection, which need not scan what other tests loaded."""
     gc.collect()

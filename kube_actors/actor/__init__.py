@@ -39,6 +39,7 @@ from kube_actors.actor.messaging import (
     encode,
 )
 from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_help_texts
+from kube_actors.actor.restricted_network import ForbiddenAddress, RestrictedNetwork
 from kube_actors.actor.supervision import (
     Actor,
     ActorSystem,
@@ -91,6 +92,8 @@ __all__ = [
     "MalformedMessage",
     "LinkQuality",
     "FaultyNetwork",
+    "ForbiddenAddress",
+    "RestrictedNetwork",
     "MemoryNetwork",
     "Metrics",
     "MetricsText",

@@ -12,12 +12,22 @@ import anyio
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
+from kube_actors.actor import (
+    Actor,
+    ActorError,
+    ActorSystem,
+    Address,
+    Child,
+    RestrictedNetwork,
+    Supervisor,
+    log_event,
+)
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import Client, LazyLeases, ShutDown, read_manifest
+from kube_actors.cluster.address_rules import node_may_reach, node_of
 from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
-from kube_actors.cluster.faults import Machine
+from kube_actors.cluster.faults import Machine, machine_of
 from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.images import Image, ImagePolicy
@@ -93,6 +103,21 @@ def plan_node(
     )
 
 
+def node_system(system: ActorSystem, node: str) -> ActorSystem:
+    """Return the system for a node's actors, which enforces the rules of a separate process.
+
+    The node may also answer the embedder's own actors, which exist only in one process.
+    """
+
+    def may_send(source: str, target: str) -> bool:
+        return node_may_reach(target) or not machine_of(target)
+
+    def may_hold(address: str) -> bool:
+        return node_of(address) == node
+
+    return system.through(RestrictedNetwork(system.network, f"node/{node}", may_hold, may_send))
+
+
 async def run_node(
     system: ActorSystem,
     plan: NodePlan,
@@ -106,6 +131,7 @@ async def run_node(
     Containers survive restarts of the kubelet, and are killed only when the node stops. While idle,
     the node need not hold an event loop task.
     """
+    system = node_system(system, plan.spec.name)
     children: list[Child] = []
     host = None
     if plan.programs is None:

@@ -13,6 +13,7 @@ import anyio
 from kube_actors.actor import ActorError, ActorSystem
 from kube_actors.client import StopContainers
 from kube_actors.cluster.faults import Machine
+from kube_actors.cluster.node import node_system
 from kube_actors.node.runtimes import RunsPrograms
 from kube_actors.serialization import write_private
 
@@ -78,7 +79,7 @@ def _needs_notice(machine: Machine, is_recorded: bool) -> bool:
 
 async def _stop_node(system: ActorSystem, node: str, grace_s: float) -> None:
     # This address is on the node's own machine, so no partition separates it from the kubelet.
-    async with system.client(f"power/{node}/stop") as actor:
+    async with node_system(system, node).client(f"power/{node}/stop") as actor:
         with suppress(ActorError):
             request = StopContainers(float(grace_s))
             await actor.call(f"kubelet/{node}", request, timeout_s=grace_s + _MARGIN_S)

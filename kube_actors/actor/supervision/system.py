@@ -112,6 +112,10 @@ class ActorSystem:
             failure = unwrap_single(group)
         raise failure
 
+    def through(self, network: Network) -> "ActorSystem":
+        """Return a view of this system whose new actors use ``network``; all else is shared."""
+        return _SystemView(self, network)
+
     def open_port(
         self, address: str, mailbox_max: int = 4096, overflow: Overflow = Overflow.REJECT
     ) -> Port:
@@ -196,3 +200,13 @@ class ActorSystem:
         self._sweeping = False
         if keep_sweeping:
             self.stream_opened()
+
+
+class _SystemView(ActorSystem):
+    """Shares the attributes of another system. Its slot gives it a ``network`` of its own."""
+
+    __slots__ = ("network",)
+
+    def __init__(self, system: ActorSystem, network: Network) -> None:
+        self.__dict__ = system.__dict__
+        self.network = network

@@ -8,6 +8,7 @@ import attrs
 from kube_actors._base.frozen import define
 from kube_actors.actor import State, Supervisor, covering
 from kube_actors.apiserver.cache import Entry, WatchCache
+from kube_actors.cluster.address_rules import NODE_ACTORS
 from kube_actors.node import ContainerRuntime, PodFaults
 from kube_actors.node.runtimes import VolumeFaults
 
@@ -95,7 +96,8 @@ def machine_of(address: str) -> str:
         return f"master/{rest.rpartition('/')[2]}"
     if head == "master" or head in MASTER_PARTS:
         return f"master/{first}"
-    return f"node/{first}" if head in ("node", "power", "sandbox", "routes", *NODE_PARTS) else ""
+    # In one process, the clients belong to the embedder and not to a node.
+    return f"node/{first}" if head in NODE_ACTORS and head != "client" else ""
 
 
 def owners(address: str) -> frozenset[str]:

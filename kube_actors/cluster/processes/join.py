@@ -5,15 +5,10 @@ from collections.abc import Sequence
 import attrs
 
 from kube_actors._base.frozen import frozen
+from kube_actors.cluster.address_rules import node_may_reach, node_of
 from kube_actors.cluster.config import MASTER_COUNTS, InvalidConfig, master_count_error
 
 Endpoint = tuple[str, int]
-
-NODE_ACTORS = ("node", "kubelet", "proxy", "client")
-"""The actor address prefixes that a node process uses."""
-
-FAULT_REPLIES = "fault-replies/"
-"""The address prefix from which masters call the fault agents. Its mailboxes are never read."""
 
 
 @frozen
@@ -63,25 +58,19 @@ class Join:
 
         A master may register any. Other processes may register only node addresses with their name.
         """
-        kind, _, rest = address.partition("/")
-        mine = rest == name or rest.startswith(f"{name}/")
-        return self.is_master(name) or (kind in NODE_ACTORS and mine)
+        return self.is_master(name) or node_of(address) == name
 
     def may_send(self, name: str, source: str, target: str) -> bool:
         """Check whether the process ``name`` may send as ``source`` to ``target``.
 
-        A node may send only as itself and only to API servers: its key must not reach the store.
-        It may also reply to a master that injects faults.
+        A master may send anything. A node may send only as itself, and not to the store.
         """
-        if self.is_master(name):
-            return True
-        return target.startswith(("apiserver/", FAULT_REPLIES)) and self.may_hold(name, source)
+        return self.is_master(name) or (node_may_reach(target) and self.may_hold(name, source))
 
     def node_of(self, address: str) -> str:
         """Return the name of the node that an actor address belongs to, or "" for a master's."""
-        kind, _, rest = address.partition("/")
-        name = rest.partition("/")[0]
-        return name if kind in NODE_ACTORS and not self.is_master(name) else ""
+        name = node_of(address)
+        return "" if self.is_master(name) else name
 
     def others(self, name: str) -> dict[str, Endpoint]:
         """Return the host and port of every master except ``name``, keyed by master name."""

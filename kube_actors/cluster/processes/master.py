@@ -34,6 +34,7 @@ from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import Client
+from kube_actors.cluster.address_rules import FAULT_REPLIES
 from kube_actors.cluster.addresses import (
     PodNetwork,
     dns_endpoint,
@@ -68,7 +69,7 @@ from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_addres
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.chaos import Coordinator, run_agent
 from kube_actors.cluster.processes.discovery import run_announcer
-from kube_actors.cluster.processes.join import FAULT_REPLIES, Endpoint, Join
+from kube_actors.cluster.processes.join import Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import MASTER_HOST, PkiDirectory
 from kube_actors.cluster.processes.quorums import MasterNetwork
