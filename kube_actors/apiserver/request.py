@@ -262,6 +262,8 @@ class StreamResponse:
     """A response whose body is streamed, such as a container's log.
 
     ``chunks`` is an async context manager that opens the stream and yields an iterator of bytes.
+    The headers go out with the first chunk, so that an earlier error gets its status code. A stream
+    that may stay silent must therefore begin with an empty chunk.
     """
 
     chunks: AbstractAsyncContextManager[AsyncIterator[bytes]]

@@ -205,7 +205,8 @@ class ChannelServer:
 async def _copy(answer: StreamResponse, writer: StreamWriter) -> None:
     async with answer.chunks as chunks:
         async for chunk in chunks:
-            await writer.send(LogChunk(Blob(chunk)))
+            if chunk:
+                await writer.send(LogChunk(Blob(chunk)))
 
 
 async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:

@@ -97,6 +97,8 @@ class LogServer:
                 tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
                 try:
                     with suppress(anyio.BrokenResourceError):
+                        if request.follow:  # Lets the API server send its headers at once.
+                            await writer.send(LogChunk(Blob(b"")))
                         async with aclosing(read(query)) as chunks:
                             async for chunk in chunks:
                                 await writer.send(LogChunk(Blob(chunk)))

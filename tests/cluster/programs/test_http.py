@@ -51,6 +51,24 @@ async def test_responses_stream_and_the_app_notices_a_client_that_leaves():
         assert await cluster.logs("default", "web") == ""
 
 
+async def test_a_stream_sends_its_headers_before_its_first_part():
+    has_headers = anyio.Event()
+
+    async def events():
+        await has_headers.wait()
+        yield b"news"
+
+    async def stream(request):
+        return StreamingResponse(events())
+
+    app = Starlette(routes=[Route("/", stream)])
+    async with running_pods(*PODS, app=app) as (_, pods):
+        async with httpx.AsyncClient(transport=pods["a"].http.transport()) as client:
+            async with client.stream("GET", "http://web/") as response:
+                has_headers.set()
+                assert await response.aread() == b"news"
+
+
 async def test_large_bodies_pass_whether_the_app_echoes_or_ignores_them():
     async def app(scope, receive, send):
         await send({"type": "http.response.start", "status": 200})

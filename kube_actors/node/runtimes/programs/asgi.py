@@ -72,8 +72,10 @@ async def lifespan(app: AsgiApp, state: dict[str, Any]) -> AsyncIterator[None]:
 class _Request:
     """An HTTP request's ``receive`` and ``send``, which outlive its use of the connection."""
 
-    def __init__(self, stream: Stream, receive: Receive, send: Send) -> None:
+    def __init__(self, stream: Stream, receive: Receive, send: Send, tasks: TaskGroup) -> None:
         self._socket, self._receive, self._send = stream.socket, receive, send
+        self._tasks = tasks
+        self._flushed: anyio.Event | None = None
         self._has_body = False
         self._start: Event | None = None
         self._receiving: list[anyio.CancelScope] = []
@@ -120,9 +122,13 @@ class _Request:
         if event["type"] == "http.response.start":
             fields = [f for f in event.get("headers", ()) if f[0].lower() != b"transfer-encoding"]
             self._start = {**event, "headers": fields}
+            if all(name.lower() != b"content-length" for name, _ in fields):
+                self._tasks.start_soon(self._flush_headers)
         elif event["type"] == "http.response.body" and not self.is_complete:
             if self._start is None:
                 raise RuntimeError("the ASGI app sent a body before http.response.start")
+            if self._flushed is not None:
+                await self._flushed.wait()
             try:
                 if not self.has_sent:
                     self.has_sent = True
@@ -136,6 +142,16 @@ class _Request:
             if not event.get("more_body"):
                 self.is_complete = True
                 self.release()
+
+    async def _flush_headers(self) -> None:
+        """Send the headers of a stream whose first part is not ready yet, as uvicorn does."""
+        if self.has_sent or self._start is None or self.released.is_set():
+            return
+        self.has_sent, self._flushed = True, anyio.Event()
+        with suppress(OSError):  # The app's next send reports the lost client.
+            await self._send(self._start)
+            await self._send({"type": "http.response.body", "more_body": True})
+        self._flushed.set()
 
     def release(self) -> None:
         """Give the connection back."""
@@ -189,7 +205,7 @@ class AsgiServer:
         if AS_HTTPS in headers:
             headers.remove(AS_HTTPS)
             scope["scheme"] = "https"
-        request = _Request(stream, receive, send)
+        request = _Request(stream, receive, send, self._tasks)
         # The connection goes on while the app runs what follows its response.
         self._tasks.start_soon(self._respond, scope, request)
         await request.released.wait()
