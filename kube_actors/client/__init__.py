@@ -19,6 +19,7 @@ from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
+from kube_actors.client.jobs import JobResult
 from kube_actors.client.messages import (
     STORED,
     AddressAssigned,
@@ -80,6 +81,7 @@ __all__ = [
     "INITIAL_EVENTS_END",
     "Informer",
     "send_to_session",
+    "JobResult",
     "KubeletRefused",
     "LazyLeases",
     "LeaderElector",

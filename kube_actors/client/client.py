@@ -11,10 +11,10 @@ from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.api.resource_classes import from_object
 from kube_actors.client.apply import Manifest, apply_all
+from kube_actors.client.jobs import Jobs
 from kube_actors.client.paths import object_path
 from kube_actors.client.pod_handle import PodHandle
 from kube_actors.client.servers import ServerList
-from kube_actors.client.streaming import PodStreaming
 from kube_actors.client.targets import split_target
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
@@ -26,7 +26,7 @@ T = TypeVar("T")
 Objects = list[Object]
 
 
-class Client(Verbs, PodStreaming):
+class Client(Verbs, Jobs):
     """A Kubernetes API client for one user, with failover between API servers.
 
     A failed request raises ``StatusError``. If no server responded, it is a ``NoResponse``, which

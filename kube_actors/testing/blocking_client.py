@@ -122,6 +122,8 @@ class BlockingVerbs(Blocking):
     watch = cast("_Watch", entered(Client.watch))
     bind = awaited(Client.bind)
     evict = awaited(Client.evict)
+    run_job = awaited(Client.run_job)
+    wait_for_job = awaited(Client.wait_for_job)
     logs = awaited(Client.logs)
     exec = awaited(Client.exec)
     copy_to = awaited(Client.copy_to)

@@ -1,0 +1,206 @@
+"""Runs a Job to its end, and collects its exit code and its log."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+import anyio
+
+from kube_actors._base.frozen import frozen
+from kube_actors.actor import ActorError
+from kube_actors.api import BUILTIN, Object, StatusError, errors
+from kube_actors.client.conditions import Condition, pod_unready_reason
+from kube_actors.client.streaming.pods import PodStreaming
+from kube_actors.client.streaming.shielding import run_shielded
+from kube_actors.client.waiting import wait_for
+from kube_actors.serialization import Duration, checked
+
+_REMOVE_S: Final = 5.0
+_OWNER_LABEL: Final = "batch.kubernetes.io/controller-uid"
+_DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
+_CANNOT_START: Final = ("InvalidImageName", "ErrImageNeverPull", "ImagePullBackOff")
+_IGNORE_DISRUPTIONS: Final = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
+
+
+@frozen
+class JobResult:
+    """The outcome of a finished Job.
+
+    Attributes:
+        succeeded: Whether the Job is Complete.
+        exit_code: The exit code of the container that decided the outcome: the first that failed
+            in the Job's last pod, or else the main container. None if that pod is gone.
+        log: The standard output and standard error of that container.
+        problem: Why the Job failed, and why ``log`` is missing; empty if all went well.
+    """
+
+    succeeded: bool
+    exit_code: int | None
+    log: str
+    problem: str
+
+
+class Jobs(PodStreaming):
+    """Mixin with the methods that run Jobs."""
+
+    @checked
+    async def run_job(
+        self,
+        image: str,
+        command: Sequence[str] = (),
+        *,
+        env: Mapping[str, str] | None = None,
+        namespace: str | None = None,
+        timeout_s: Duration | None = None,
+    ) -> JobResult:
+        """Run a command once as a Job, and delete the Job when the call ends or is cancelled.
+
+        A failed command does not raise. A pod that is evicted or whose node shuts down is replaced.
+
+        Args:
+            image: The container image.
+            command: The program and its arguments; by default, the image's command.
+            env: The container's environment variables.
+            namespace: Defaults to the client's.
+            timeout_s: How long the Job may take; None waits for ever.
+
+        Raises:
+            TimeoutError: The Job did not finish in time; the message describes its state.
+            StatusError: The Job is invalid or was deleted, or its image cannot be pulled.
+        """
+        created: list[Object] = []
+
+        async def create() -> None:
+            job = _single_run(image, command, env or {}, namespace)
+            created.append(await self._api.create(job))
+
+        try:
+            await run_shielded(create, _REMOVE_S)
+            return await self._wait_unless_stuck(created[0]["metadata"], timeout_s)
+        finally:
+            for job in created:
+                await run_shielded(partial(self._remove, job["metadata"]), _REMOVE_S)
+
+    @checked
+    async def wait_for_job(
+        self, name: str, namespace: str | None = None, *, timeout_s: Duration | None = None
+    ) -> JobResult:
+        """Wait until an existing Job has succeeded or failed. The Job is not deleted.
+
+        Raises:
+            TimeoutError: The Job did not finish in time; the message describes its state.
+            StatusError: There is no such Job, or the Job was deleted.
+        """
+        has_ended = Condition("its end", lambda job: job is None or _ending(job) is not None)
+        job = await wait_for(
+            self._api, f"job/{name}", has_ended, timeout_s=timeout_s, namespace=namespace
+        )
+        if job is None or (ending := _ending(job)) is None:
+            raise errors.not_found(BUILTIN.find("jobs"), name)
+        succeeded, metadata = ending["type"] == "Complete", job["metadata"]
+        problems = [] if succeeded else [ending.get("message") or ending.get("reason") or "failed"]
+        selector = ",".join(map("=".join, job["spec"]["selector"].get("matchLabels", {}).items()))
+        pods = await self._api.list_all("pods", metadata["namespace"], label_selector=selector)
+        pod = _last_pod(pods["items"], metadata["uid"], succeeded)
+        exit_code, log = None, ""
+        if pod is None or (container := _deciding_container(pod)) is None:
+            problems.append("no finished container of the Job is left to read a log from")
+        else:
+            exit_code = container["state"]["terminated"]["exitCode"]
+            try:
+                log = await self.logs(
+                    metadata["namespace"], pod["metadata"]["name"], container=container["name"]
+                )
+            except StatusError as error:
+                problems.append(f"the log cannot be read: {error}")
+        return JobResult(succeeded, exit_code, log, "; ".join(problems))
+
+    async def _wait_unless_stuck(self, job: Object, timeout_s: Duration | None) -> JobResult:
+        """Wait for a Job's result, but raise StatusError as soon as its image proves missing."""
+        name, namespace = job["name"], job["namespace"]
+
+        async def fail_when_stuck() -> None:
+            is_stuck = Condition("a missing image", lambda pod: bool(pod and _lacks_image(pod)))
+            pods = f"pod[{_OWNER_LABEL}={job['uid']}]"
+            pod = await wait_for(self._api, pods, is_stuck, timeout_s=None, namespace=namespace)
+            raise errors.bad_request(f"job {name} does not start: {pod_unready_reason(pod or {})}")
+
+        try:
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(fail_when_stuck)
+                result = await self.wait_for_job(name, namespace, timeout_s=timeout_s)
+                tasks.cancel_scope.cancel()
+        except ExceptionGroup as group:
+            raise group.exceptions[0] from None
+        return result
+
+    async def _remove(self, job: Object) -> None:
+        with suppress(StatusError, ActorError):
+            await self._api.delete(
+                "jobs", job["name"], job["namespace"], propagation="Background", uid=job["uid"]
+            )
+
+
+def _single_run(
+    image: str, command: Sequence[str], env: Mapping[str, str], namespace: str | None
+) -> Object:
+    """Return a Job that runs a command once; only a disrupted pod is replaced."""
+    container = {
+        "name": "main",
+        "image": image,
+        "command": [str(word) for word in command],
+        "env": [{"name": name, "value": value} for name, value in env.items()],
+    }
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": {"generateName": "run-", **({"namespace": namespace} if namespace else {})},
+        "spec": {
+            "backoffLimit": 0,
+            "podFailurePolicy": {"rules": [_IGNORE_DISRUPTIONS]},
+            "template": {"spec": {"restartPolicy": "Never", "containers": [container]}},
+        },
+    }
+
+
+def _ending(job: Object) -> Object | None:
+    """Return a Job's Complete or Failed condition, or None while the Job runs."""
+    conditions: list[Object] = (job.get("status") or {}).get("conditions") or []
+    endings = (each for each in conditions if each["type"] in ("Complete", "Failed"))
+    return next((each for each in endings if each["status"] == "True"), None)
+
+
+def _lacks_image(pod: Object) -> bool:
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    return any(each["state"].get("waiting", {}).get("reason") in _CANNOT_START for each in statuses)
+
+
+def _last_pod(pods: Sequence[Object], job_uid: str, succeeded: bool) -> Object | None:
+    """Return the newest of a Job's pods that ended as the Job did."""
+    phase = "Succeeded" if succeeded else "Failed"
+    alike = [
+        pod
+        for pod in pods
+        if pod["status"].get("phase") == phase
+        and any(owner["uid"] == job_uid for owner in pod["metadata"].get("ownerReferences", ()))
+    ]
+    return max(alike, key=lambda pod: pod["metadata"]["creationTimestamp"], default=None)
+
+
+def _deciding_container(pod: Object) -> Object | None:
+    """Return the status of the first container that failed, or else of the main container.
+
+    Sidecars are left out, because they are killed when the other containers have ended.
+    """
+    spec, status = pod["spec"], pod["status"]
+    sidecars = {each["name"] for each in spec.get("initContainers", ()) if "restartPolicy" in each}
+    ended: list[Object] = [
+        each
+        for each in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
+        if "terminated" in each["state"] and each["name"] not in sidecars
+    ]
+    annotations = pod["metadata"].get("annotations") or {}
+    main = annotations.get(_DEFAULT_CONTAINER, spec["containers"][0]["name"])
+    failed = [each for each in ended if each["state"]["terminated"]["exitCode"]]
+    return next(iter(failed or [each for each in ended if each["name"] == main]), None)
