@@ -32,15 +32,17 @@ async def test_a_node_claims_the_same_addresses_as_over_tcp(forbidden_addresses)
 
 
 async def test_a_node_reaches_neither_the_store_nor_another_node(forbidden_addresses):
-    async with Cluster(masters=1, nodes=2, runtime="simulated") as cluster:
-        async with node_system(cluster.system, "node-1").client("client/node-1") as actor:
-            assert (await actor.call("kubelet/node-1", ReadPods(), timeout_s=1)).status == 200
-            for target, request in (("store/1", GetStatus()), ("kubelet/node-2", ReadPods())):
-                assert not OVER_TCP.may_send("node-1", actor.address, target)
-                with pytest.raises(DeadlineExceeded):
-                    await actor.call(target, request, timeout_s=1)
-                assert target in forbidden_addresses[0]
-                forbidden_addresses.clear()
+    async with (
+        Cluster(masters=1, nodes=2, runtime="simulated") as cluster,
+        node_system(cluster.system, "node-1").client("client/node-1") as actor,
+    ):
+        assert (await actor.call("kubelet/node-1", ReadPods(), timeout_s=1)).status == 200
+        for target, request in (("store/1", GetStatus()), ("kubelet/node-2", ReadPods())):
+            assert not OVER_TCP.may_send("node-1", actor.address, target)
+            with pytest.raises(DeadlineExceeded):
+                await actor.call(target, request, timeout_s=1)
+            assert target in forbidden_addresses[0]
+            forbidden_addresses.clear()
 
 
 async def test_a_kubelet_answers_the_embedder_but_no_scheduler(forbidden_addresses):

@@ -62,11 +62,13 @@ async def test_a_stream_sends_its_headers_before_its_first_part():
         return StreamingResponse(events())
 
     app = Starlette(routes=[Route("/", stream)])
-    async with running_pods(*PODS, app=app) as (_, pods):
-        async with httpx.AsyncClient(transport=pods["a"].http.transport()) as client:
-            async with client.stream("GET", "http://web/") as response:
-                has_headers.set()
-                assert await response.aread() == b"news"
+    async with (
+        running_pods(*PODS, app=app) as (_, pods),
+        httpx.AsyncClient(transport=pods["a"].http.transport()) as client,
+        client.stream("GET", "http://web/") as response,
+    ):
+        has_headers.set()
+        assert await response.aread() == b"news"
 
 
 async def test_large_bodies_pass_whether_the_app_echoes_or_ignores_them():
