@@ -9,6 +9,7 @@ from kube_actors.api import StatusError
 from kube_actors.client import Informer
 from kube_actors.cluster import master
 from kube_actors.cluster.restored_store import OffsetStore, Restore, find_restore
+from kube_actors.node.runtimes import ContainerState
 from kube_actors.store import MemoryDisk, disks_from_snapshot
 from kube_actors.store.messages import (
     Compacted,
@@ -41,9 +42,9 @@ def disks(monkeypatch):
     return disks
 
 
-async def restore(cluster, disks, snapshot, masters):
+async def restore(cluster, disks, snapshot, masters, down_s=1):
     faults = [cluster.faults.kill(f"master/{number + 1}") for number in range(masters)]
-    await anyio.sleep(1)
+    await anyio.sleep(down_s)
     disks.update(disks_from_snapshot(snapshot, masters))
     for fault in faults:
         fault.heal()
@@ -136,3 +137,23 @@ async def test_revisions_from_before_the_offset_are_compacted_and_match_no_key()
         with pytest.raises(FutureRevision, match="100"):
             await store.range(Range(b"a", revision=1009))
         assert await store.compact(1002) == 1002
+
+
+@pytest.mark.parametrize("down_s", [1, 60])
+async def test_a_pod_that_was_terminating_in_the_lost_history_runs_again(disks, down_s):
+    """Its containers are still stopping when the masters return, or have stopped."""
+    options = {"runtime": "simulated", "listen": None, "seed": 1, "controllers": only()}
+    async with Cluster(1, 1, **options) as cluster:
+        client, slow = cluster.client, pod("slow", nodeName="node-1", restartPolicy="Always")
+        slow["spec"]["terminationGracePeriodSeconds"] = 30
+        slow["spec"]["containers"][0]["lifecycle"] = {"preStop": {"sleep": {"seconds": 20}}}
+        await client.apply(slow)
+        uid = (await client.wait_for("pod/slow", "Ready", timeout_s=60))["metadata"]["uid"]
+        snapshot = await cluster.snapshot()
+        await client.delete("pods", "slow", "default")
+        await anyio.sleep(1)
+        await restore(cluster, disks, snapshot, 1, down_s)
+        await anyio.sleep(60)
+        await client.wait_for("pod/slow", "Ready", timeout_s=1)
+        runs = cluster.faults.machines["node/node-1"].runtime.containers(uid)
+        assert [run.state for run in runs].count(ContainerState.RUNNING) == 1

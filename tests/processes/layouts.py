@@ -35,6 +35,7 @@ class Layout:
         self.directory = directory
         self.commands: dict[str, list[str]] = {}
         self.processes: dict[str, Process] = {}
+        self._connections: dict[str, Api] = {}
 
     def start(self, *names, release=None):
         for name in names:
@@ -64,12 +65,25 @@ class Layout:
     def kubectl(self, *arguments):
         files = [f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.directory / 'cache'}"]
         done = subprocess.run(
-            [KUBECTL, *files, *arguments], capture_output=True, text=True, timeout=PATIENCE_S
+            [KUBECTL, *files, *arguments],
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+            check=False,
         )
         assert done.returncode == 0, done.stderr
 
     def api(self):
-        return Api(self.kubeconfig)
+        """Return a connection to the master, which is kept while its kubeconfig is the same."""
+        text = self.kubeconfig.read_text()
+        if text not in self._connections:
+            self._connections[text] = Api(self.kubeconfig)
+        return self._connections[text]
+
+    def close(self):
+        self.kill(*self.processes)
+        for api in self._connections.values():
+            api.close()
 
     def status(self):
         return json.loads(self.administer("status", "-o", "json"))

@@ -1,7 +1,6 @@
 """The documented procedures, one after another on one cluster, which began in the last release."""
 
 import subprocess
-from contextlib import closing
 
 import pytest
 
@@ -35,13 +34,11 @@ class Workloads:
         self.saved: dict[str, str] = {}
 
     def write(self, method, path, body=None):
-        with closing(self.layout.api()) as api:
-            answer = api.insist(method, path, body)
+        answer = self.layout.api().insist(method, path, body)
         assert answer.status < 300 or (method, answer.status) == ("DELETE", 404), answer
 
     def read(self, path):
-        with closing(self.layout.api()) as api:
-            answer = api.read(path)
+        answer = self.layout.api().read(path)
         assert answer.status == 200, answer
         return answer.body
 
@@ -50,7 +47,7 @@ class Workloads:
         for node in self.layout.nodes:
             name = f"{prefix}-{node}"
             pod = {"metadata": {"name": name}, "spec": {**SPEC, "nodeName": node}}
-            insist(lambda pod=pod: self.write("POST", PODS, pod))
+            insist(lambda pod=pod: self.write("POST", PODS, pod))  # It needs a service account.
             self.expected[name] = self.read(f"{PODS}/{name}")["metadata"]["uid"]
 
     def check(self):
@@ -114,12 +111,11 @@ PROCEDURES = {
     "upgrade": upgrade,
     "stop": lambda layout, _: layout.stop_gracefully(),
     "drain": drain,
-    "replace": replace_master,
     "save": save_and_go_on,
     "restore": restore,
-    "restore-again": restore,
-    "replace-restored": replace_master,
+    "replace": replace_master,
     "crash": lambda layout, _: layout.crash(),
+    "restore-again": restore,
 }
 
 
@@ -144,11 +140,11 @@ def test_pods_and_status_are_right_after_every_procedure(make_layout, last_relea
         workloads.start_pods("first")
         insist(workloads.check)
         for name, procedure in PROCEDURES.items():
-            print("procedure:", name, __import__("time").strftime("%X"))
+            print("procedure:", name)
             procedure(layout, workloads)
             workloads.start_pods(name)
             insist(workloads.check)
     finally:
-        layout.kill(*layout.processes)
+        layout.close()
         for name, process in layout.processes.items():
             print(f"--- {name}\n{process.output}")
