@@ -11,7 +11,7 @@ from functools import cached_property
 
 from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.api import Object
+from kube_actors.api import Object, restored_between
 from kube_actors.client import Client, Informer, Record, ShutDown, StopContainers
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
@@ -221,11 +221,22 @@ class Kubelet:
         if entry is None:
             self._accept(new)
         else:
+            if restored_between(entry.record.resource_version, new.resource_version):
+                self._undo_deletion(entry, new.object())
             news = entry.seen(new)
             if self._fills_volumes and old is not None and _told(old) != _told(new):
                 self._worker.files_changed(new.uid)
         if news:
             self._queue.look(new.uid)
+
+    def _undo_deletion(self, entry: PodEntry, restored: Object) -> None:
+        """End a pod's termination if a restore of the store has taken its deletion back."""
+        was_deleted = entry.gone or entry.record.object()["metadata"].get("deletionTimestamp")
+        if was_deleted and not restored["metadata"].get("deletionTimestamp"):
+            self._allocator.release(entry)
+            entry.gone = entry.over = False
+            entry.share, entry.ending_since, entry.finish_at = None, None, 0.0
+            self._allocator.accept(entry, restored)
 
     def _accept(self, record: Record) -> None:
         pod = record.object()

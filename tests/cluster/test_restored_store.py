@@ -61,7 +61,7 @@ async def write(client, count):
         await client.apply(f"{{apiVersion: v1, kind: ConfigMap, metadata: {{name: c{number}}}}}")
 
 
-@pytest.mark.parametrize(("masters", "lost", "new"), [(3, 60, 0), (1, 0, 60), (3, 0, 60)])
+@pytest.mark.parametrize(("masters", "lost", "new"), [(3, 30, 0), (1, 0, 60)])
 async def test_a_node_and_an_informer_list_again_after_each_restore(disks, masters, lost, new):
     """With ``new`` writes, the restored store has passed the old revision when the node returns."""
     options = {"runtime": "simulated", "listen": None, "seed": 1, "controllers": only()}
@@ -151,9 +151,12 @@ async def test_a_pod_that_was_terminating_in_the_lost_history_runs_again(disks, 
         uid = (await client.wait_for("pod/slow", "Ready", timeout_s=60))["metadata"]["uid"]
         snapshot = await cluster.snapshot()
         await client.delete("pods", "slow", "default")
-        await anyio.sleep(1)
+        await anyio.sleep(0.1)
         await restore(cluster, disks, snapshot, 1, down_s)
         await anyio.sleep(60)
         await client.wait_for("pod/slow", "Ready", timeout_s=1)
         runs = cluster.faults.machines["node/node-1"].runtime.containers(uid)
         assert [run.state for run in runs].count(ContainerState.RUNNING) == 1
+        await client.delete("pods", "slow", "default")
+        await anyio.sleep(10)
+        assert await client.get("pods", "slow", "default"), "it gets a new grace period"

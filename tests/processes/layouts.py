@@ -7,6 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.cluster.test_up import invoke
 from tests.polling import pause
 from tests.processes.masters import BUSY, PATIENCE_S, Api, Process, free_ports
@@ -88,13 +90,6 @@ class Layout:
     def status(self):
         return json.loads(self.administer("status", "-o", "json"))
 
-    def wait_for_voters(self, count):
-        def check():
-            members = self.administer("store", "members")
-            assert (members.count("voter"), members.count("learner")) == (count, 0), members
-
-        insist(check)
-
 
 class OneProcess(Layout):
     def __init__(self, directory):
@@ -117,7 +112,11 @@ class OneProcess(Layout):
     def replace_master(self):
         self.administer("store", "rebuild", "store/3")
         self.processes["up"].wait_line("is rebuilt as member")
-        self.wait_for_voters(3)
+
+        def all_vote():
+            assert self.administer("store", "members").count("voter") == 3
+
+        insist(all_vote)
 
     def add_node(self):
         """A running `up` cannot get another node."""
@@ -164,10 +163,16 @@ class SeparateProcesses(Layout):
 
     def replace_master(self):
         assert "m4 is member 4" in self.administer("store", "add", "m4")
-        self._define("m4", f"--join=m4@4=127.0.0.1:{self._ports['m4']}")
+        with pytest.raises(AssertionError, match="is called 'm4' already"):
+            self.administer("store", "add", "m4")
+        self._define("m4", f"--join=m4@4=127.0.0.1:{self._ports['m4']}", "--learner")
         self.start("m4")
-        self.wait_for_voters(4)
-        insist(lambda: self.administer("store", "remove", "--yes", "3"))
+        assert "learner" in self.administer("store", "members")
+        # Both changes are refused until the new member has caught up.
+        assert insist(lambda: self.administer("store", "promote", "4")) == "member 4 votes\n"
+        removed = insist(lambda: self.administer("store", "remove", "--yes", "3"))
+        assert removed == "member 3 was removed, 3 are left\n"
+        self.processes["m3"].wait_line("m3 was removed from the cluster and ends")
         assert self.processes["m3"].wait() == 0
         self.masters = ["m1", "m2", "m4"]
         self.kubeconfig = self.directory / "m4" / "kubeconfig"

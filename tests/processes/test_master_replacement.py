@@ -1,4 +1,4 @@
-"""A master process joins a running cluster, votes, and takes the place of one that is removed."""
+"""Master processes that join a running cluster. `test_procedures.py` has the whole replacement."""
 
 import subprocess
 import time
@@ -10,12 +10,10 @@ import pytest
 from tests.cluster.test_up import invoke
 from tests.polling import pause
 from tests.processes.masters import (
-    CONFIGMAPS,
     PATIENCE_S,
     Api,
     Masters,
     Process,
-    configmap,
     free_ports,
 )
 from tests.scheduler.test_configuration import HEAD
@@ -65,66 +63,6 @@ def wait_members(api: Api, wanted: list[tuple[int, str, bool]]) -> None:
             return
         pause()
     raise AssertionError(found)
-
-
-def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Path) -> None:
-    with Growing(tmp_path) as masters:
-        leader = masters.leader()
-        victim = next(name for name in masters.names if name != leader)
-        api = masters.api(leader)
-        assert api.insist("POST", CONFIGMAPS, configmap("before", value="x")).status == 201
-
-        added = store(masters, leader, "add", "m4")
-        assert "m4 is member 4" in added.stdout, added.stderr
-        again = store(masters, leader, "add", "m4")
-        assert again.returncode != 0
-        assert "is called 'm4' already" in again.stderr
-        joined = masters.joining("m4", "--learner")
-        joined.wait_line("m4 (master/4 of ")
-        everybody = [(1, "m1", False), (2, "m2", False), (3, "m3", False)]
-        wait_members(api, [*everybody, (4, "m4", True)])
-        own = masters.api("m4")
-        assert own.read(f"{CONFIGMAPS}/before").status == 200
-        until_s = time.monotonic() + PATIENCE_S
-        promoted = store(masters, leader, "promote", "4")
-        while promoted.returncode and time.monotonic() < until_s:
-            # It is refused until the learner has everything and has said that it keeps a log.
-            pause()
-            promoted = store(masters, leader, "promote", "4")
-        assert promoted.stdout == "member 4 votes\n", promoted.stderr
-
-        number = masters.names.index(victim) + 1
-        removed = store(masters, leader, "remove", "--yes", str(number))
-        assert removed.stdout == f"member {number} was removed, 3 are left\n", removed.stderr
-        masters.processes[victim].wait_line(f"{victim} was removed from the cluster and ends")
-        assert masters.processes[victim].wait() == 0
-        rest = [one for one in everybody if one[1] != victim]
-        wait_members(own, [*rest, (4, "m4", False)])
-
-        # The next one is to vote as soon as it can.
-        assert "m5 is member 5" in store(masters, "m4", "add", "m5").stdout
-        masters.joining("m5").wait_line("export KUBECONFIG")
-        wait_members(own, [*rest, (4, "m4", False), (5, "m5", False)])
-
-        # Now they count: without another founder there is a majority only with both.
-        other = next(name for name in masters.names if name not in (leader, victim))
-        masters.processes[other].kill()
-        assert own.insist("POST", CONFIGMAPS, configmap("after", value="x")).status == 201
-        joined.kill()
-        masters.start(other)
-        masters.processes[other].wait_line("export KUBECONFIG")
-        masters.joining("m4").wait_line("export KUBECONFIG")
-        again = masters.start(victim)
-        again.wait_line("was removed from the cluster")
-        assert again.wait() == 0
-        own.close()
-        own = masters.api("m4")
-        assert own.read(f"{CONFIGMAPS}/after").status == 200
-        status = own.ask("GET", "/debug/kube-actors/status").body
-        assert len(status["masters"]) == 4
-        assert "master/4" in status["masters"]
-        own.close()
-        api.close()
 
 
 def test_a_master_that_scheduled_alone_stands_for_election_when_another_is_added(
