@@ -127,7 +127,7 @@ class OffsetStore:
         """Open a watch. Raises Compacted for a revision from before the restore."""
         try:
             start = self._own(request.start_revision)
-            async with self._store.watch(evolve(request, start_revision=start)) as stream:
+            async with self._store.watch(_replace(request, start_revision=start)) as stream:
                 yield _RaisedStream(stream, self._offset)
         except (Compacted, FutureRevision) as error:
             raise _raised(error, self._offset) from None
@@ -148,12 +148,12 @@ class OffsetStore:
     def _lowered(self, request: Any) -> Any:
         match request:
             case Range():
-                return evolve(request, revision=self._own(request.revision))
+                return _replace(request, revision=self._own(request.revision))
             case Compare(target=CompareTarget.MOD | CompareTarget.CREATE) if request.number:
                 # A lost revision is above that of a missing key, and equal to that of no key.
                 lost = {CompareResult.GREATER: 0, CompareResult.LESS: 1}.get(request.result, -1)
                 own = request.number - self._offset
-                return evolve(request, number=own if own > 0 else lost)
+                return _replace(request, number=own if own > 0 else lost)
             case Txn():
                 parts = (request.compare, request.success, request.failure)
                 return Txn(*(tuple(map(self._lowered, part)) for part in parts))
@@ -182,4 +182,9 @@ def _raised(response: T, offset: int) -> T:
         return response
     fields = _REVISION_FIELDS[type(response)]
     raised = {name: _raised(getattr(response, name), offset) for name in fields}
-    return cast("T", evolve(cast("Any", response), **raised))
+    return _replace(response, **raised)
+
+
+def _replace(message: T, **changes: object) -> T:
+    """Call ``evolve`` on a message, which type checkers do not know to be an attrs class."""
+    return cast("T", evolve(cast("Any", message), **changes))
