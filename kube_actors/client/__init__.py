@@ -59,7 +59,7 @@ from kube_actors.client.streaming import (
 from kube_actors.client.targets import ObjectTarget, find_target, split_target
 from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
 from kube_actors.client.transport import FailoverTransport, status_of
-from kube_actors.client.waiting import wait_for
+from kube_actors.client.waiting import Conditions, wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Event, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
@@ -73,6 +73,7 @@ __all__ = [
     "ApiResponse",
     "AssignAddress",
     "Client",
+    "Conditions",
     "ContainerUsage",
     "FailoverTransport",
     "ElectionTimes",

@@ -24,7 +24,8 @@ from kube_actors.api.manifest import (
     malformed,
     parse_manifest,
 )
-from kube_actors.api.resource_classes import Model, is_resource, to_object
+from kube_actors.api.resource_classes import Model, has_other_status, is_resource, to_object
+from kube_actors.client.clearing import clear_fields
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
@@ -57,15 +58,13 @@ def read_manifest(manifest: Any) -> list[ManifestObject]:
     return objects
 
 
-def _parts(manifest: Any) -> Iterator[Object | ManifestObject | str | Path]:
+def _parts(manifest: Any) -> Iterator[Manifest]:
     if isinstance(manifest, str):
         # No object can be written without a colon.
         is_name = has_suffix(manifest, MANIFEST_SUFFIXES) or ":" not in manifest
         yield Path(manifest) if manifest and "\n" not in manifest and is_name else manifest
-    elif isinstance(manifest, dict | Path | ManifestObject):
+    elif isinstance(manifest, dict | Path | ManifestObject) or is_resource(manifest):
         yield manifest
-    elif is_resource(manifest):
-        yield to_object(manifest)
     elif isinstance(manifest, Iterable) and not isinstance(manifest, memoryview | bytes):
         for each in manifest:
             yield from _parts(each)
@@ -76,17 +75,21 @@ def _parts(manifest: Any) -> Iterator[Object | ManifestObject | str | Path]:
         )
 
 
-def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
+def _read(part: Manifest) -> list[ManifestObject]:
     if isinstance(part, ManifestObject):
         return [part]
     if isinstance(part, Path):
         return load_manifest(part)
     if isinstance(part, str):
         return [each for obj in parse_manifest(part) for each in flatten_manifest(obj)]
+    data = part if isinstance(part, dict) else to_object(part)
     try:
-        return flatten_manifest(orjson.loads(dump_json(part)))
+        objects = flatten_manifest(orjson.loads(dump_json(data)))
     except TypeError as error:
         raise TypeError(f"a manifest must be JSON-serializable: {error}") from None
+    if data is not part and len(objects) == 1:
+        objects[0].instance = part
+    return objects
 
 
 async def apply_all(
@@ -108,7 +111,7 @@ async def apply_all(
     applied = []
     for each in objects:
         try:
-            applied.append(await _apply(client, each.value, namespace, force))
+            applied.append(await _apply(client, each, namespace, force))
         except NoResponse:
             raise
         except StatusError as error:
@@ -122,7 +125,10 @@ async def apply_all(
     return applied
 
 
-async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool) -> Object:
+async def _apply(
+    client: Verbs, source: ManifestObject, namespace: str | None, force: bool
+) -> Object:
+    obj, instance = source.value, source.instance
     kind = await _served_kind(client, obj)
     metadata = dict(obj.get("metadata") or {})
     place = None
@@ -130,9 +136,37 @@ async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool)
         place = metadata["namespace"] = metadata.get("namespace") or namespace or client.namespace
     wanted = {**obj, "metadata": metadata}
     name = metadata.get("name", "")
-    if not name:
-        return await client.create(wanted, validation="Strict")
-    return await client.patch(kind, name, wanted, place, type="apply", manager=MANAGER, force=force)
+    if name:
+        send = partial(
+            client.patch, kind, name, namespace=place, type="apply", manager=MANAGER, force=force
+        )
+        if instance is not None:
+            check = None if force else partial(send, wanted, dry_run=True)
+            await clear_fields(client, kind, type(instance), wanted, MANAGER, check)
+        stored = await send(wanted)
+    else:
+        stored = await client.create(wanted, validation="Strict")
+    if instance is not None:
+        client._warn_of_lost_nulls(wanted, stored)
+    if kind.has_status and client.transport.warnings and _ignores_status(source, stored):
+        text = f"apply ignores the status of a {kind.kind}: write a status with update_status"
+        client.transport.warnings.say(f"{kind.kind} {stored['metadata']['name']}", text)
+    return stored
+
+
+def _ignores_status(source: ManifestObject, stored: Object) -> bool:
+    """Check for a status that the user set, unlike the empty status that generators write."""
+    if source.instance is not None:
+        return has_other_status(source.instance, stored)
+    status, was_read = source.value.get("status"), "uid" in (source.value.get("metadata") or ())
+    return (was_read or _differs(status, None)) and _differs(status, stored.get("status"))
+
+
+def _differs(wanted: Any, stored: Any) -> bool:
+    """Compare the fields that ``wanted`` has. An absent field equals an empty value."""
+    if isinstance(wanted, dict) and isinstance(stored, dict | None):
+        return any(_differs(value, (stored or {}).get(key)) for key, value in wanted.items())
+    return wanted is not None and bool(wanted or stored) and wanted != stored
 
 
 async def _served_kind(client: Verbs, obj: Object) -> Kind:

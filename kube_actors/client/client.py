@@ -4,7 +4,7 @@ It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``V
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Self, TypeVar, overload
+from typing import Any, Literal, Self, TypeVar, overload
 
 from kube_actors._base.compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Address, Metrics
@@ -18,7 +18,7 @@ from kube_actors.client.streaming import PodStreaming
 from kube_actors.client.targets import split_target
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
-from kube_actors.client.waiting import Written, wait_for
+from kube_actors.client.waiting import Conditions, Written, wait_for, wait_for_instance
 from kube_actors.client.warning_log import WarningLog
 from kube_actors.serialization import Duration, checked, warn_ignored
 
@@ -206,7 +206,8 @@ class Client(Verbs, PodStreaming):
         """Apply a manifest, like ``kubectl apply --server-side``.
 
         Fields dropped from the manifest since the last apply are removed unless another manager
-        owns them. Fields set by others are kept. Unknown fields are rejected.
+        owns them. Fields set by others are kept. Unknown fields are rejected. A status is ignored,
+        with a logged warning if it differs from the stored status.
 
         Args:
             manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
@@ -227,7 +228,7 @@ class Client(Verbs, PodStreaming):
             warn_ignored(f"namespace={namespace!r}", "each object names a namespace of its own")
         return applied
 
-    @checked
+    @overload
     async def wait_for(
         self,
         target: str,
@@ -235,8 +236,43 @@ class Client(Verbs, PodStreaming):
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
-    ) -> Object | None:
+    ) -> Object | None: ...
+    @overload
+    async def wait_for(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Literal["delete"],
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> None: ...
+    @overload
+    async def wait_for(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Conditions[T] = "",
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> T: ...
+    @checked
+    async def wait_for(
+        self,
+        target: str | type,
+        condition: Written | Sequence[Written] = "",
+        instance_condition: Written | Sequence[Written] = "",
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> Any:
         """Wait until an object meets a condition, like ``kubectl wait``.
+
+        ``wait_for(Backup, "nightly", condition)`` takes a ``custom_resource`` class and a name. It
+        returns an instance, and a function as the condition is called with instances.
 
         Args:
             target: One object (``deployment/web``, ``pod/shop/web``), or several, which must all
@@ -244,6 +280,7 @@ class Client(Verbs, PodStreaming):
             condition: A condition type or phase (``Available``, ``Running``), ``Type=Status``,
                 "create", "delete", ``jsonpath={.path}=value``, a CEL expression over ``object``,
                 or a plain function of the object. Several are awaited in order.
+            instance_condition: The condition after a class and a name; pass it by position.
             timeout_s: How long to wait; 0 checks once, and None waits for ever.
             namespace: For a target that names none; defaults to the client's.
 
@@ -255,4 +292,8 @@ class Client(Verbs, PodStreaming):
             TimeoutError: Time ran out; the message describes the object's state.
             StatusError: The object may not be watched.
         """
-        return await wait_for(self, target, condition, timeout_s=timeout_s, namespace=namespace)
+        if isinstance(target, str) and not instance_condition:
+            return await wait_for(self, target, condition, timeout_s=timeout_s, namespace=namespace)
+        return await wait_for_instance(
+            self, target, condition, instance_condition, timeout_s=timeout_s, namespace=namespace
+        )

@@ -7,9 +7,9 @@ A ``kind`` is a ``Kind`` or any name that kubectl accepts, or a ``custom_resourc
 
 import builtins
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, TypeVar, cast, overload
 
 import anyio
 import orjson
@@ -19,7 +19,13 @@ from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, Propagation, UnknownKind
 from kube_actors.api.manifest import dump_json
-from kube_actors.api.resource_classes import from_object, resource_name
+from kube_actors.api.resource_classes import (
+    Model,
+    from_object,
+    is_resource,
+    resource_name,
+    to_object,
+)
 from kube_actors.client.discovery import discover
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
@@ -29,6 +35,9 @@ from kube_actors.client.watch import Watch
 from kube_actors.serialization import checked, warn_caller, warn_ignored
 
 T = TypeVar("T")
+M = TypeVar("M", bound=Model)
+INSTANCE_MANAGER = "kube-actors-instance"
+"""The field manager that creates and updates instances; ``apply`` may clear its fields."""
 PatchType = Literal["merge", "json", "strategic", "apply"]
 _PATCH_TYPES = {
     "apply": "application/apply-patch+yaml",
@@ -316,7 +325,7 @@ class Verbs:
 
         return await list_pages(page, page_size)
 
-    @checked
+    @overload
     async def create(
         self,
         obj: Object,
@@ -324,20 +333,54 @@ class Verbs:
         namespace: str | None = None,
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
-    ) -> Object:
+    ) -> Object: ...
+    @overload
+    async def create(
+        self,
+        obj: M,
+        *,
+        namespace: str | None = None,
+        dry_run: bool = False,
+        validation: FieldValidation = "Warn",
+    ) -> M: ...
+    @checked
+    async def create(
+        self,
+        obj: Object | Model,
+        *,
+        namespace: str | None = None,
+        dry_run: bool = False,
+        validation: FieldValidation = "Warn",
+    ) -> Any:
         """Create an object and return it as stored.
 
         Args:
-            obj: The object.
+            obj: A dict, or a ``custom_resource`` instance, for which an instance is returned.
             namespace: Defaults to the object's, then to the client's.
             dry_run: Validate without persisting.
             validation: Unknown fields are dropped, or rejected with a 400 if this is "Strict".
         """
-        kind = await self._kind_of(obj)
-        path = path_of(kind, self._place(kind, namespace, obj))
-        return await self._send("POST", path, obj, _writing(dry_run, validation))
+        data = _data_of(obj)
+        kind = await (self._kind_of(data) if data is obj else self._kind(type(obj)))
+        path = path_of(kind, self._place(kind, namespace, data))
+        return await self._write("POST", path, obj, data, _writing(dry_run, validation))
 
-    @checked
+    async def _write(self, method: str, path: str, obj: object, data: Object, query: Query) -> Any:
+        if data is obj:
+            return await self._send(method, path, data, query)
+        query += query_of(fieldManager=INSTANCE_MANAGER)
+        stored = await self._send(method, path, data, query)
+        is_status = method == "PUT" and path.endswith(f"/{stored['metadata']['name']}/status")
+        self._warn_of_lost_nulls(data, stored, is_status=is_status)
+        return from_object(type(obj), stored)
+
+    def _warn_of_lost_nulls(self, sent: Object, stored: Object, *, is_status: bool = False) -> None:
+        sent = {key: value for key, value in sent.items() if (key == "status") == is_status}
+        if self.transport.warnings and (paths := ", ".join(_lost_nulls(sent, stored))):
+            text = f"None was not stored in {paths}: apply crd_of({stored['kind']}) to allow None"
+            self.transport.warnings.say(f"{stored['kind']} {stored['metadata']['name']}", text)
+
+    @overload
     async def update(
         self,
         obj: Object,
@@ -345,11 +388,29 @@ class Verbs:
         subresource: str = "",
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
-    ) -> Object:
+    ) -> Object: ...
+    @overload
+    async def update(
+        self,
+        obj: M,
+        *,
+        subresource: str = "",
+        dry_run: bool = False,
+        validation: FieldValidation = "Warn",
+    ) -> M: ...
+    @checked
+    async def update(
+        self,
+        obj: Object | Model,
+        *,
+        subresource: str = "",
+        dry_run: bool = False,
+        validation: FieldValidation = "Warn",
+    ) -> Any:
         """Replace an object and return it as stored.
 
         Args:
-            obj: The new object.
+            obj: The new object, as in ``create``.
             subresource: A subresource to write, such as "status".
             dry_run: Validate without persisting.
             validation: As in ``create``.
@@ -357,13 +418,18 @@ class Verbs:
         Raises:
             StatusError: 409 if ``obj`` has an outdated resourceVersion.
         """
-        kind = await self._kind_of(obj)
-        name = obj.get("metadata", {}).get("name", "")
-        path = object_path(kind, self._place(kind, None, obj), name, subresource)
-        return await self._send("PUT", path, obj, _writing(dry_run, validation))
+        data = _data_of(obj)
+        kind = await self._kind_of(data)
+        name = data.get("metadata", {}).get("name", "")
+        path = object_path(kind, self._place(kind, None, data), name, subresource)
+        return await self._write("PUT", path, obj, data, _writing(dry_run, validation))
 
+    @overload
+    async def update_status(self, obj: Object) -> Object: ...
+    @overload
+    async def update_status(self, obj: M) -> M: ...
     @checked
-    async def update_status(self, obj: Object) -> Object:
+    async def update_status(self, obj: Object | Model) -> Any:
         """Update an object through its ``status`` subresource; the spec is left unchanged."""
         return await self.update(obj, subresource="status")
 
@@ -561,6 +627,23 @@ class Verbs:
             return Watch(self.transport, request(self._known(kind)), credit=credit, kind=kind)
         except UnknownKind:
             return Watch(self.transport, after_discovery, credit=credit, kind=kind)
+
+
+def _data_of(obj: Any) -> Object:
+    if isinstance(obj, Mapping):
+        return cast("Object", obj)
+    if not is_resource(obj):
+        raise TypeError(f"obj takes a dict or an instance of a custom_resource class, not {obj!r}")
+    return cast("Object", to_object(obj))
+
+
+def _lost_nulls(sent: Object, stored: Object) -> Iterator[str]:
+    """Yield the paths of the nulls that the server dropped, as it does under an earlier CRD."""
+    for key, value in sent.items():
+        if value is None and stored.get(key, "") is not None:
+            yield key
+        elif isinstance(value, dict) and isinstance(stored.get(key), dict):
+            yield from (f"{key}.{path}" for path in _lost_nulls(value, stored[key]))
 
 
 def _collection(kind: Kind, namespace: str | None) -> str:

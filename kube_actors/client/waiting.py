@@ -3,11 +3,14 @@
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import wraps
+from typing import Any, TypeVar
 
 import anyio
 
 from kube_actors.actor import ActorEnded, ActorError
 from kube_actors.api import Object, StatusError
+from kube_actors.api.resource_classes import from_object, resource_name
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.conditions import (
     Condition,
@@ -24,6 +27,9 @@ from kube_actors.serialization import Duration, checked, seconds_of
 
 Written = str | Callable[[Object], object]
 """A condition as users write it."""
+T = TypeVar("T")
+Conditions = str | Callable[[T], object] | Sequence[str | Callable[[T], object]]
+"""One or more conditions on the instances of a class."""
 
 REASONS_S = 2.0
 """Extra time after a timeout to fetch pod failure reasons for the error message."""
@@ -187,3 +193,33 @@ async def wait_for(
     raise TimeoutError(
         f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {told}"
     )
+
+
+async def wait_for_instance(
+    client: Verbs, cls: object, name: object, condition: Conditions[Any], **options: Any
+) -> Any:
+    """Wait like ``wait_for``, for an instance of a ``custom_resource`` class."""
+    if not (isinstance(cls, type) and isinstance(name, str) and name):
+        raise TypeError(
+            "wait_for takes a target and a condition, as in ('pod/web', 'Ready'), or a class, "
+            "a name and a condition, as in (Backup, 'nightly', 'Ready')"
+        )
+    is_one = isinstance(condition, str) or not isinstance(condition, Sequence)
+    given: Any = [condition] if is_one else condition
+    conditions = [_on_instances(cls, each) if callable(each) else each for each in given]
+    found = await wait_for(client, f"{resource_name(cls)}/{name}", conditions, **options)
+    return found and from_object(cls, found)
+
+
+def _on_instances(cls: type, function: Callable[[Any], object]) -> Written:
+    @wraps(function)
+    def holds(obj: Object) -> object:
+        try:
+            return function(from_object(cls, obj))
+        except AttributeError as error:
+            if not str(error).startswith("'NoneType'"):
+                raise
+            # Like a missing key of a dict: `backup.status.size` before there is a status.
+            raise LookupError(str(error)) from None
+
+    return holds

@@ -21,9 +21,13 @@ class WarningLog:
 
     def add(self, request: ApiRequest, texts: tuple[str, ...]) -> None:
         """Log those of a response's warnings that are new."""
+        self.say(f"{request.method} {request.path}", *texts)
+
+    def say(self, subject: str, *texts: str) -> None:
+        """Log the texts that are new, each after ``subject``."""
         for text in texts:
             if text not in self._seen:
                 self._seen[text] = None
-                _log.warning("%s", printable(f"{request.method} {request.path}: {text}"))
+                _log.warning("%s", printable(f"{subject}: {text}"))
             if len(self._seen) > _REMEMBERED_MAX:
                 del self._seen[next(iter(self._seen))]

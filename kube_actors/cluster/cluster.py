@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, overload
 
 from kube_actors._base.blocks import block
 from kube_actors._base.compat_hooks import OldAttribute
@@ -25,7 +25,7 @@ from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.client import Client, PodHandle, PodStreaming
+from kube_actors.client import Client, Conditions, PodHandle, PodStreaming
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.assembly import run_cluster
 from kube_actors.cluster.checks import Condition, always, eventually
@@ -81,6 +81,8 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import HttpClient, Program
     from kube_actors.simulation.network import Host
+
+T = TypeVar("T")
 
 
 @checked_as(InvalidConfig)
@@ -259,7 +261,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         """Return a handle for a pod's logs, commands and files; see ``Client.pod``."""
         return self.client.pod(name, namespace)
 
-    @checked
+    @overload
     async def wait_for(
         self,
         target: str,
@@ -267,10 +269,42 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
-    ) -> dict[str, Any] | None:
+    ) -> dict[str, Any] | None: ...
+    @overload
+    async def wait_for(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Literal["delete"],
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> None: ...
+    @overload
+    async def wait_for(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Conditions[T] = "",
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> T: ...
+    @checked
+    async def wait_for(
+        self,
+        target: str | type,
+        condition: Condition | Sequence[Condition] = "",
+        instance_condition: Condition | Sequence[Condition] = "",
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> Any:
         """Wait until an object meets a condition, and return it; see ``Client.wait_for``."""
-        client = self.client
-        return await client.wait_for(target, condition, timeout_s=timeout_s, namespace=namespace)
+        given: tuple[Any, Any, Any] = (target, condition, instance_condition)
+        return await self.client.wait_for(*given, timeout_s=timeout_s, namespace=namespace)
 
     @block
     @checked

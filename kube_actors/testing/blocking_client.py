@@ -2,13 +2,16 @@
 
 from collections.abc import Iterable
 from contextlib import AbstractContextManager
-from typing import Any, Protocol, TypeVar, cast, overload
+from typing import Any, Literal, Protocol, TypeVar, cast, overload
 
 from kube_actors.api import Kind, Object
-from kube_actors.client import Client, Event, PodHandle
+from kube_actors.api.resource_classes import Model
+from kube_actors.client import Client, Conditions, Event, PodHandle
+from kube_actors.serialization import Duration
 from kube_actors.testing.proxies import Blocking, awaited, entered
 
 T = TypeVar("T")
+M = TypeVar("M", bound=Model)
 
 
 # ``awaited`` keeps only the first overload of a method, so these protocols repeat them.
@@ -86,6 +89,47 @@ class _Watch(Protocol):
     ) -> AbstractContextManager[Iterable[Event[T]]]: ...
 
 
+class _WaitFor(Protocol):
+    @overload
+    def __call__(
+        self,
+        target: str,
+        condition: Conditions[Object] = "",
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> Object | None: ...
+    @overload
+    def __call__(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Literal["delete"],
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> None: ...
+    @overload
+    def __call__(
+        self,
+        kind: type[T],
+        name: str,
+        condition: Conditions[T] = "",
+        /,
+        *,
+        timeout_s: Duration | None = 30.0,
+        namespace: str | None = None,
+    ) -> T: ...
+
+
+class _Write(Protocol):
+    @overload
+    def __call__(self, obj: Object, **options: Any) -> Object: ...
+    @overload
+    def __call__(self, obj: M, **options: Any) -> M: ...
+
+
 class BlockingPod(Blocking):
     """A ``PodHandle`` for synchronous code."""
 
@@ -110,15 +154,15 @@ class BlockingVerbs(Blocking):
     get = cast("_Get", awaited(Client.get))
     items = cast("_Items", awaited(Client.items))
     list_all = awaited(Client.list_all)
-    create = awaited(Client.create)
-    update = awaited(Client.update)
-    update_status = awaited(Client.update_status)
+    create = cast("_Write", awaited(Client.create))
+    update = cast("_Write", awaited(Client.update))
+    update_status = cast("_Write", awaited(Client.update_status))
     patch = awaited(Client.patch)
     apply = awaited(Client.apply)
     scale = awaited(Client.scale)
     delete = awaited(Client.delete)
     delete_collection = awaited(Client.delete_collection)
-    wait_for = awaited(Client.wait_for)
+    wait_for = cast("_WaitFor", awaited(Client.wait_for))
     watch = cast("_Watch", entered(Client.watch))
     bind = awaited(Client.bind)
     evict = awaited(Client.evict)

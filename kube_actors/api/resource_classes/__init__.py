@@ -1,19 +1,22 @@
 """Custom resources as Python classes: attrs classes, dataclasses and pydantic models.
 
 ``custom_resource`` derives a CustomResourceDefinition from a class, and the codec converts between
-its instances and API objects. Nothing here imports pydantic.
+its instances and API objects. An instance is read back equal, unless its class was refused or its
+write raised or logged the difference. Only a class that uses pydantic makes this package import it.
 """
 
-from kube_actors.api.resource_classes.codec import from_invalid_object, from_object, to_data
+from kube_actors.api.resource_classes.codec import from_invalid_object, from_object
 from kube_actors.api.resource_classes.declaration import (
     crd_of,
     custom_resource,
+    has_other_status,
     is_resource,
     resource_name,
     to_object,
 )
 from kube_actors.api.resource_classes.fields import Model
 from kube_actors.api.resource_classes.metadata import ObjectMeta, OwnerReference
+from kube_actors.api.resource_classes.writing import to_data
 
 __all__ = [
     "Model",
@@ -23,6 +26,7 @@ __all__ = [
     "custom_resource",
     "from_invalid_object",
     "from_object",
+    "has_other_status",
     "is_resource",
     "resource_name",
     "to_data",

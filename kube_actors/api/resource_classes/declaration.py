@@ -1,12 +1,14 @@
 """``custom_resource``: declares a class as a kind, and derives its CustomResourceDefinition."""
 
 from collections.abc import Callable, Sequence
+from copy import deepcopy
 from typing import Any, TypeVar
 
 from kube_actors.api.kinds import Object
-from kube_actors.api.resource_classes.codec import to_data
-from kube_actors.api.resource_classes.fields import is_model
+from kube_actors.api.resource_classes.codec import from_invalid_object
+from kube_actors.api.resource_classes.fields import fields_of, is_model
 from kube_actors.api.resource_classes.schema import schema_of
+from kube_actors.api.resource_classes.writing import encode, to_data
 from kube_actors.serialization import checked
 
 T = TypeVar("T")
@@ -38,7 +40,7 @@ def custom_resource(
 
     Raises:
         ValueError: ``api_version`` is not GROUP/VERSION with a dot in the group.
-        TypeError: The class is of none of these kinds, or a field's type has no OpenAPI schema.
+        TypeError: The class is of none of these kinds, or its instances could not be read back.
     """
     group, _, version = str(api_version).partition("/")
     if "." not in group or not version:
@@ -69,7 +71,7 @@ def custom_resource(
                 "versions": [served],
             },
         }
-        setattr(cls, _DEFINITION, definition)
+        setattr(cls, _DEFINITION, encode(definition, ""))
         return cls
 
     return declare
@@ -82,8 +84,7 @@ def crd_of(cls: type) -> Object:
     Raises:
         TypeError: The class was not declared with ``custom_resource``.
     """
-    copy: Object = to_data(_definition(cls))
-    return copy
+    return deepcopy(_definition(cls))
 
 
 def _definition(cls: type) -> Object:
@@ -114,12 +115,18 @@ def to_object(value: object) -> Any:
         return to_data(value)
     spec = _definition(type(value))["spec"]
     api_version = f"{spec['group']}/{spec['versions'][0]['name']}"
-    return {
-        "metadata": {},
-        **to_data(value),
-        "apiVersion": api_version,
-        "kind": spec["names"]["kind"],
-    }
+    header = {"apiVersion": api_version, "kind": spec["names"]["kind"]}
+    return {"metadata": {}, **to_data(value), **header}
+
+
+def has_other_status(instance: Any, stored: Object) -> bool:
+    """Check whether an instance was given a status that the stored object does not have."""
+    for field in (each for each in fields_of(type(instance)) if each.key == "status"):
+        status = getattr(instance, field.name)
+        was_read = "uid" in to_object(instance)["metadata"]
+        if was_read or not (status is None or (field.default and status == field.default())):
+            return bool(status != getattr(from_invalid_object(type(instance), stored), field.name))
+    return False
 
 
 def _plural(singular: str) -> str:

@@ -1,0 +1,108 @@
+"""Removes the fields that an applied instance has cleared, where server-side apply keeps them.
+
+The server removes only what the same manager applied before. An instance must also lose a field
+that ``create`` or ``update`` wrote for an instance, or that the instance had when it was read.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from kube_actors.api import Kind, Object, StatusError
+from kube_actors.api.resource_classes import from_invalid_object, to_object
+from kube_actors.client.verbs import INSTANCE_MANAGER, Verbs
+
+_ATTEMPTS = 5
+
+
+async def clear_fields(
+    client: Verbs,
+    kind: Kind,
+    cls: type,
+    wanted: Object,
+    manager: str,
+    check: Callable[[], Awaitable[object]] | None,
+) -> None:
+    """Write ``wanted`` in one patch if ``manager``'s apply would keep a cleared field.
+
+    ``check`` is awaited before the patch. The resourceVersion of ``wanted`` is kept current.
+    """
+    meta = wanted["metadata"]
+    name, namespace = meta["name"], meta.get("namespace")
+    for left in reversed(range(_ATTEMPTS)):
+        try:
+            live = await client.get(kind, name, namespace)
+            patch = _clearing_patch(live, cls, wanted, manager)
+            if patch:
+                if check:
+                    await check()
+                live = await client.patch(
+                    kind, name, patch, namespace, type="json", manager=INSTANCE_MANAGER
+                )
+                if "resourceVersion" in meta:
+                    meta["resourceVersion"] = live["metadata"]["resourceVersion"]
+            return
+        except StatusError as error:
+            if error.code in (403, 404):  # A user may be allowed to apply, but not to read.
+                return
+            if error.code != 409 or not left:
+                raise
+
+
+def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> list[Object]:
+    meta, version = wanted["metadata"], live["metadata"]["resourceVersion"]
+    if meta.get("resourceVersion", version) != version:
+        return []  # The apply reports the conflict.
+    entries = [each for each in live["metadata"].get("managedFields", ()) if "fieldsV1" in each]
+    theirs: list[Object]
+    if "uid" in meta and "resourceVersion" in meta:
+        ours, theirs = [_field_set(to_object(from_invalid_object(cls, live)))], []
+    elif any(each["manager"] == INSTANCE_MANAGER for each in entries):
+        ours = [
+            each["fieldsV1"]
+            for each in entries
+            if each["manager"] == INSTANCE_MANAGER
+            or (each["manager"], each["operation"]) == (manager, "Apply")
+        ]
+        theirs = [each["fieldsV1"] for each in entries if each["fieldsV1"] not in ours]
+        # The apply merges the lists of metadata with the items of other managers.
+        kept = {key: live["metadata"][key] for key in meta.keys() & live["metadata"].keys()}
+        lists = {key: value for key, value in kept.items() if isinstance(value, list)}
+        wanted = wanted | {"metadata": meta | lists}
+    else:
+        return []
+    live, wanted = ({k: v for k, v in obj.items() if k != "status"} for obj in (live, wanted))
+    result = _overlaid(live, wanted, ours, theirs)
+    if result == _overlaid(live, wanted, [], []):
+        return []
+    return [
+        *({"op": "remove", "path": _pointer(key)} for key in live if key not in result),
+        *({"op": "add", "path": _pointer(key), "value": value} for key, value in result.items()),
+    ]
+
+
+def _pointer(key: str) -> str:
+    return "/" + key.replace("~", "~0").replace("/", "~1")
+
+
+def _field_set(data: Any) -> Object:
+    """Return the fields of a value in the notation of managedFields."""
+    items = data.items() if isinstance(data, dict) else ()
+    return {f"f:{key}": _field_set(value) for key, value in items}
+
+
+def _overlaid(live: Any, wanted: Any, ours: list[Object], theirs: list[Object]) -> Any:
+    """Lay ``wanted`` over ``live``, and drop the other fields that only ``ours`` have."""
+    if not (isinstance(live, dict) and isinstance(wanted, dict)):
+        return wanted
+    if ours and not any(ours) and not theirs:  # An atomic value.
+        return wanted
+    result = dict(wanted)
+    for key, value in live.items():
+        own, other = (
+            [each[f"f:{key}"] for each in s if f"f:{key}" in each] for s in (ours, theirs)
+        )
+        if key in wanted:
+            result[key] = _overlaid(value, wanted[key], own, other)
+        elif not own or other:
+            result[key] = _overlaid(value, {}, own, other) if isinstance(value, dict) else value
+    return result

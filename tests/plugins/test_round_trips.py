@@ -1,0 +1,87 @@
+"""An instance of a generated class comes back equal through every way to write and read it."""
+
+import logging
+from copy import copy
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+
+from kube_actors import Cluster
+from kube_actors.client.remote import connect
+from kube_actors.plugins import ObjectMeta, crd_of
+from tests.client.real_apiserver import real_apiserver
+from tests.cluster.few_controllers import QUIET_MASTER, only
+from tests.plugins.generated_classes import STYLES, catalogue, resources
+from tests.property_examples import examples
+
+pytestmark = pytest.mark.anyio
+
+
+def drawn(strategy, count):
+    """Return examples, so that they can share a cluster."""
+    found = []
+
+    @settings(max_examples=count, suppress_health_check=list(HealthCheck), database=None)
+    @given(strategy)
+    def collect(example):
+        found.append(example)
+
+    collect()
+    return found
+
+
+def cases(count):
+    every_type = [case for style in STYLES for case in drawn(catalogue(style), 2)]
+    return every_type + drawn(resources(), examples(count))
+
+
+def changed(instance, **fields):
+    result = copy(instance)
+    for name, value in fields.items():
+        setattr(result, name, value)
+    return result
+
+
+async def check_round_trips(client, cls, values):
+    first, second, third, fourth = values
+    await client.apply([crd_of(cls), cls(metadata=ObjectMeta("applied"), spec=first)])
+    for value in (second, third, fourth):
+        await client.apply(cls(metadata=ObjectMeta("applied"), spec=value))
+        assert (await client.get(cls, "applied")).spec == value
+    await client.delete(cls, "applied")
+
+    found = await client.create(cls(metadata=ObjectMeta("a"), spec=first))
+    assert found.spec == first
+    await client.apply(cls(metadata=ObjectMeta("a"), spec=second))
+    found = await client.get(cls, "a")
+    assert found.spec == second
+    found = await client.update(changed(found, spec=third))
+    assert found.spec == third
+    for value in (first, second):
+        found = await client.update_status(changed(found, status=value))
+        assert found.status == value
+    await client.apply(changed(found, spec=fourth))
+    found = await client.wait_for(cls, "a", lambda seen: seen.spec == fourth, timeout_s=0)
+    assert (found.spec, found.status) == (fourth, second)
+    assert await client.items(cls) == await client.list(cls) == [found]
+    async with client.watch(cls, resource_version="0") as events:
+        async for event in events:
+            if event.resource_version == found.metadata.resource_version:
+                assert event.decode() == found
+                break
+
+
+async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):
+    async with Cluster(1, 0, listen=None, dns=False, controllers=only(), timings=QUIET_MASTER) as c:
+        for cls, values in cases(400):
+            await check_round_trips(c.client, cls, values)
+    assert [each.message for each in caplog.records if each.levelno >= logging.WARNING] == []
+
+
+@pytest.mark.real_time
+@pytest.mark.system("kube-apiserver", "etcd", "etcdctl")
+async def test_kubernetes_accepts_the_generated_definitions_and_instances(tmp_path):
+    with real_apiserver(tmp_path) as kubeconfig:
+        async with connect(kubeconfig) as client:
+            for cls, values in cases(150):
+                await check_round_trips(client, cls, values)
