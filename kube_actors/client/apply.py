@@ -25,7 +25,7 @@ from kube_actors.api.manifest import (
     parse_manifest,
 )
 from kube_actors.api.resource_classes import Model, has_other_status, is_resource, to_object
-from kube_actors.client.clearing import clear_fields
+from kube_actors.client.clearing import apply_instance
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
@@ -136,16 +136,14 @@ async def _apply(
         place = metadata["namespace"] = metadata.get("namespace") or namespace or client.namespace
     wanted = {**obj, "metadata": metadata}
     name = metadata.get("name", "")
-    if name:
-        send = partial(
-            client.patch, kind, name, namespace=place, type="apply", manager=MANAGER, force=force
-        )
-        if instance is not None:
-            check = None if force else partial(send, wanted, dry_run=True)
-            await clear_fields(client, kind, type(instance), wanted, MANAGER, check)
-        stored = await send(wanted)
-    else:
+    if not name:
         stored = await client.create(wanted, validation="Strict")
+    elif instance is not None:
+        stored = await apply_instance(client, kind, type(instance), wanted, MANAGER, force)
+    else:
+        stored = await client.patch(
+            kind, name, wanted, place, type="apply", manager=MANAGER, force=force
+        )
     if instance is not None:
         client._warn_of_lost_nulls(wanted, stored)
     if kind.has_status and client.transport.warnings and _ignores_status(source, stored):

@@ -1,10 +1,11 @@
-"""Removes the fields that an applied instance has cleared, where server-side apply keeps them.
+"""Server-side apply of an instance, which also removes the fields that the instance has cleared.
 
-The server removes only what the same manager applied before. An instance must also lose a field
-that ``create`` or ``update`` wrote for an instance, or that the instance had when it was read.
+The server removes only what the same manager applied before, and merges a null into an object. An
+instance must also lose a field that ``create`` or ``update`` wrote for an instance, or that the
+instance had when it was read. A JSON patch before the apply makes those changes in one step.
 """
 
-from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 from kube_actors.api import Kind, Object, StatusError
@@ -14,38 +15,53 @@ from kube_actors.client.verbs import INSTANCE_MANAGER, Verbs
 _ATTEMPTS = 5
 
 
-async def clear_fields(
-    client: Verbs,
-    kind: Kind,
-    cls: type,
-    wanted: Object,
-    manager: str,
-    check: Callable[[], Awaitable[object]] | None,
-) -> None:
-    """Write ``wanted`` in one patch if ``manager``'s apply would keep a cleared field.
-
-    ``check`` is awaited before the patch. The resourceVersion of ``wanted`` is kept current.
-    """
+async def apply_instance(
+    client: Verbs, kind: Kind, cls: type, wanted: Object, manager: str, force: bool
+) -> Object:
+    """Apply the data of an instance of ``cls``, and return the stored object."""
     meta = wanted["metadata"]
-    name, namespace = meta["name"], meta.get("namespace")
+    send = partial(client.patch, kind, meta["name"], namespace=meta.get("namespace"))
+    apply = partial(send, wanted, type="apply", manager=manager)
     for left in reversed(range(_ATTEMPTS)):
         try:
-            live = await client.get(kind, name, namespace)
-            patch = _clearing_patch(live, cls, wanted, manager)
-            if patch:
-                if check:
-                    await check()
-                live = await client.patch(
-                    kind, name, patch, namespace, type="json", manager=INSTANCE_MANAGER
-                )
-                if "resourceVersion" in meta:
-                    meta["resourceVersion"] = live["metadata"]["resourceVersion"]
-            return
+            live = await client.get(kind, meta["name"], meta.get("namespace"))
         except StatusError as error:
             if error.code in (403, 404):  # A user may be allowed to apply, but not to read.
-                return
-            if error.code != 409 or not left:
+                break
+            raise
+        if not (patch := _clearing_patch(live, cls, wanted, manager)):
+            break
+        try:
+            if not force:
+                await apply(dry_run=True)
+        except StatusError as error:
+            if error.code == 409 and not _is_own_conflict(error):
                 raise
+        try:
+            await send(patch, type="json", manager=INSTANCE_MANAGER, validation="Strict")
+        except StatusError as error:
+            if error.code == 409 and left:
+                continue
+            raise
+        meta.pop("resourceVersion", None)  # The patch has checked it.
+        break
+    try:
+        return await apply(force=force)
+    except StatusError as error:
+        if not _is_own_conflict(error):
+            raise
+    return await apply(force=True)
+
+
+def _is_own_conflict(error: StatusError) -> bool:
+    causes = (error.details or {}).get("causes") or [{}]
+    return all(f'with "{INSTANCE_MANAGER}"' in cause.get("message", "") for cause in causes)
+
+
+def _has_null_for_object(live: Any, wanted: Any) -> bool:
+    if isinstance(live, dict) and isinstance(wanted, dict):
+        return any(_has_null_for_object(live.get(key), value) for key, value in wanted.items())
+    return wanted is None and isinstance(live, dict | list)
 
 
 def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> list[Object]:
@@ -54,9 +70,11 @@ def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> li
         return []  # The apply reports the conflict.
     entries = [each for each in live["metadata"].get("managedFields", ()) if "fieldsV1" in each]
     theirs: list[Object]
+    live, wanted = ({k: v for k, v in obj.items() if k != "status"} for obj in (live, wanted))
+    has_null = _has_null_for_object(live, wanted)
     if "uid" in meta and "resourceVersion" in meta:
         ours, theirs = [_field_set(to_object(from_invalid_object(cls, live)))], []
-    elif any(each["manager"] == INSTANCE_MANAGER for each in entries):
+    elif has_null or any(each["manager"] == INSTANCE_MANAGER for each in entries):
         ours = [
             each["fieldsV1"]
             for each in entries
@@ -70,9 +88,8 @@ def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> li
         wanted = wanted | {"metadata": meta | lists}
     else:
         return []
-    live, wanted = ({k: v for k, v in obj.items() if k != "status"} for obj in (live, wanted))
     result = _overlaid(live, wanted, ours, theirs)
-    if result == _overlaid(live, wanted, [], []):
+    if not has_null and result == _overlaid(live, wanted, [], []):
         return []
     return [
         *({"op": "remove", "path": _pointer(key)} for key in live if key not in result),

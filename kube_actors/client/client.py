@@ -264,7 +264,7 @@ class Client(Verbs, PodStreaming):
         self,
         target: str | type,
         condition: Written | Sequence[Written] = "",
-        instance_condition: Written | Sequence[Written] = "",
+        instance_condition: Conditions[Any] = "",
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,

@@ -47,6 +47,8 @@ _PATCH_TYPES = {
 }
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
 _NAMESPACE = re.compile("[a-z0-9-]*")
+_NOT_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
+"""The server parses an apply as YAML, which rejects or changes these unless they are escaped."""
 _NONE: frozenset[str] = frozenset()
 _SERVED_ATTEMPTS, _SERVED_POLL_S = 50, 0.1
 Query = tuple[tuple[str, str], ...]
@@ -177,11 +179,13 @@ class Verbs:
         content_type: str = "application/json",
     ) -> Object:
         try:
-            payload = Blob(dump_json(body))
+            text = dump_json(body)
         except TypeError as error:
             name = "patch" if method == "PATCH" else "object"
             raise TypeError(f"the {name} must be JSON-serializable: {error}") from None
-        answer: Object = await self._call(ApiRequest(method, path, query, content_type, payload))
+        if content_type == _PATCH_TYPES["apply"] and (not text.isascii() or b"\x7f" in text):
+            text = _NOT_YAML.sub(lambda found: f"\\u{ord(found[0]):04x}", text.decode()).encode()
+        answer: Object = await self._call(ApiRequest(method, path, query, content_type, Blob(text)))
         if answer.get("kind") == "CustomResourceDefinition" and "dryRun" not in dict(query):
             self._note_definition(answer)
         return answer

@@ -297,7 +297,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         self,
         target: str | type,
         condition: Condition | Sequence[Condition] = "",
-        instance_condition: Condition | Sequence[Condition] = "",
+        instance_condition: Conditions[Any] = "",
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,

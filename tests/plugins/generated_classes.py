@@ -55,7 +55,7 @@ HASHABLE = [
     (bool, st.booleans()),
     (float, FLOATS),
     (bytes, st.binary(max_size=4)),
-    (Decimal, st.decimals(allow_nan=False)),
+    (Decimal, st.decimals(allow_nan=False, allow_infinity=False)),
     (datetime, st.datetimes(datetime(1800, 1, 1), datetime(2200, 1, 1), timezones=ZONES)),
     (time, st.times()),
     (timedelta, st.timedeltas()),

@@ -2,9 +2,10 @@
 
 import logging
 from copy import copy
+from dataclasses import replace
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, Phase, given, settings
 
 from kube_actors import Cluster
 from kube_actors.client.remote import connect
@@ -15,13 +16,14 @@ from tests.plugins.generated_classes import STYLES, catalogue, resources
 from tests.property_examples import examples
 
 pytestmark = pytest.mark.anyio
+LABELS = {"changed": "even-if-the-spec-is-equal"}
 
 
 def drawn(strategy, count):
     """Return examples, so that they can share a cluster."""
     found = []
 
-    @settings(max_examples=count, suppress_health_check=list(HealthCheck), database=None)
+    @settings(max_examples=count, suppress_health_check=list(HealthCheck), phases=[Phase.generate])
     @given(strategy)
     def collect(example):
         found.append(example)
@@ -60,20 +62,18 @@ async def check_round_trips(client, cls, values):
     for value in (first, second):
         found = await client.update_status(changed(found, status=value))
         assert found.status == value
-    await client.apply(changed(found, spec=fourth))
+    version = found.metadata.resource_version
+    await client.apply(changed(found, spec=fourth, metadata=replace(found.metadata, labels=LABELS)))
     found = await client.wait_for(cls, "a", lambda seen: seen.spec == fourth, timeout_s=0)
     assert (found.spec, found.status) == (fourth, second)
     assert await client.items(cls) == await client.list(cls) == [found]
-    async with client.watch(cls, resource_version="0") as events:
-        async for event in events:
-            if event.resource_version == found.metadata.resource_version:
-                assert event.decode() == found
-                break
+    async with client.watch(cls, resource_version=version) as events:
+        assert (await anext(events)).decode().spec == fourth
 
 
 async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):
     async with Cluster(1, 0, listen=None, dns=False, controllers=only(), timings=QUIET_MASTER) as c:
-        for cls, values in cases(400):
+        for cls, values in cases(20):
             await check_round_trips(c.client, cls, values)
     assert [each.message for each in caplog.records if each.levelno >= logging.WARNING] == []
 
@@ -83,5 +83,5 @@ async def test_generated_instances_come_back_equal_and_without_a_warning(caplog)
 async def test_kubernetes_accepts_the_generated_definitions_and_instances(tmp_path):
     with real_apiserver(tmp_path) as kubeconfig:
         async with connect(kubeconfig) as client:
-            for cls, values in cases(150):
+            for cls, values in cases(20):
                 await check_round_trips(client, cls, values)

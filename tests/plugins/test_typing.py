@@ -48,9 +48,12 @@ async def read(client: Client) -> None:
     print((await client.get(Site, "a")).spec)
     print((await client.list(Site))[0].metadata)
     print((await client.list("pods"))["items"])
+    site = await client.wait_for(Site, "d", lambda seen: seen.spec.replicas)
+    print((await client.update(site)).spec)
 
 def read_blocking(cluster: BlockingCluster) -> None:
     print(cluster.get(Site, "b").spec, cluster.list(Site)[1].spec, cluster.get("po", "c")["spec"])
+    print(cluster.create(cluster.wait_for(Site, "e")).spec)
 
 sites = CustomController("sites", Site, reconcile, finalize=finalize, predicate=generation_changed)
 Cluster(controllers=[sites, CustomController("pods", "pods", lambda pod, context: None)])
@@ -68,6 +71,9 @@ MISTAKES = {
     "predicate_is_a_flag": ("predicate=generation_changed", "predicate=True"),
     "misspelt_after_client_get": ('"a")).spec', '"a")).specs'),
     "misspelt_after_client_list": ("[0].metadata", "[0].meta"),
+    "misspelt_in_a_condition": ("seen.spec", "seen.specs"),
+    "misspelt_after_update": ("(site)).spec", "(site)).specs"),
+    "misspelt_after_blocking_wait": ('"e")).spec', '"e")).specs'),
     "misspelt_after_blocking_get": ('"b").spec', '"b").specs'),
     "misspelt_after_blocking_list": ("[1].spec", "[1].specs"),
 }

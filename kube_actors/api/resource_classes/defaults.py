@@ -62,7 +62,7 @@ def _is_pure(thing: Any, seen: set[int]) -> bool:
 
 def _references(function: FunctionType, code: CodeType) -> Iterator[Any]:
     """Yield what a function's code refers to, and an opaque object for anything unknown."""
-    known = function.__builtins__ | function.__globals__  # type: ignore[attr-defined]
+    known = function.__builtins__ | function.__globals__
     with suppress(ValueError):  # A variable of the enclosing function has no value yet.
         known |= inspect.getclosurevars(function).nonlocals
     for step in dis.get_instructions(code):

@@ -160,9 +160,13 @@ def tag_of(records: list[Any]) -> tuple[str, dict[Any, Any]] | None:
     return None
 
 
-@lru_cache(maxsize=1024)
 def fields_of(cls: Any) -> tuple[Field, ...]:
     """Describe a class's fields. Raises NameError if an annotation names an unknown type."""
+    return _fields_of(cls)
+
+
+@lru_cache(maxsize=1024)
+def _fields_of(cls: Any) -> tuple[Field, ...]:
     if is_pydantic(cls):
         return tuple(_pydantic_fields(cls))
     if not is_model(cls):

@@ -18,7 +18,14 @@ from kube_actors.api.resource_classes.fields import array_of, choices_of, is_rec
 
 _PLAIN = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _NUMBER = r"[0-9]+(?:\.[0-9]*)?|\.[0-9]+"
-_MICROSECONDS = {"ns": Decimal("0.001"), "us": 1, "µs": 1, "ms": 1000, "s": 10**6, "m": 60 * 10**6}
+_MICROSECONDS: dict[str, Any] = {
+    "ns": Decimal("0.001"),
+    "us": 1,
+    "µs": 1,
+    "ms": 1000,
+    "s": 10**6,
+    "m": 60 * 10**6,
+}
 _MICROSECONDS["h"] = 3600 * 10**6
 _PART = f"({_NUMBER})({'|'.join(_MICROSECONDS)})"
 _DURATION = f"^-?(0|({_PART})+)$"

@@ -71,8 +71,8 @@ def _type_schema(hint: Any, path: str, enclosing: Enclosing) -> Object:
             raise TypeError(f"{path}: JSON has no keys of type {pair[0]!r}; use a list of entries")
         if pair[1] is Any:
             return {"type": "object", **_ANYTHING}
-        values = schema_of(pair[1], f"{path}[]", enclosing)
-        return {"type": "object", "additionalProperties": values}
+        entries = schema_of(pair[1], f"{path}[]", enclosing)
+        return {"type": "object", "additionalProperties": entries}
     if form := text_form(hint):
         return form.schema
     if not (found := json_type(hint)):

@@ -136,7 +136,7 @@ def _check_read_back(instance: Any, data: Any) -> None:
         return
     name = type(instance).__name__
     differences = list(_differences(instance, first, name))
-    if not differences and instance != first and type(instance).__eq__ is not object.__eq__:
+    if not differences and instance != first and first == _read_back(instance, data):
         _warn_once(f"{name}: a private attribute or a computed field would not be read back equal")
     for path, written, read in differences:
         old, new = type(written), type(read)

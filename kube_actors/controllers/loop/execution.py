@@ -263,7 +263,7 @@ class Executor:
         if shown is None:
             raise errors.not_found(BUILTIN.find(effect.kind), effect.name)
         # The cached object has a resourceVersion, so a concurrent write causes a conflict.
-        new = _APPLY[effect.type](shown, effect.body)
+        new: Object = _APPLY[effect.type](shown, effect.body)
         return await self._api.update(new, subresource=effect.subresource)
 
     async def _create(self, effect: Create) -> Written | None:
