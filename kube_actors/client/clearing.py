@@ -58,10 +58,11 @@ def _is_own_conflict(error: StatusError) -> bool:
     return all(f'with "{INSTANCE_MANAGER}"' in cause.get("message", "") for cause in causes)
 
 
-def _has_null_for_object(live: Any, wanted: Any) -> bool:
-    if isinstance(live, dict) and isinstance(wanted, dict):
-        return any(_has_null_for_object(live.get(key), value) for key, value in wanted.items())
-    return wanted is None and isinstance(live, dict | list)
+def _empties(live: Any, wanted: Any) -> bool:
+    """Check for None in place of a collection, or for ``{}``, which Kubernetes turns into None."""
+    if wanted and isinstance(live, dict) and isinstance(wanted, dict):
+        return any(_empties(live.get(key), value) for key, value in wanted.items())
+    return wanted in (None, {}) and wanted != live and isinstance(live, dict | list)
 
 
 def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> list[Object]:
@@ -71,10 +72,10 @@ def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> li
     entries = [each for each in live["metadata"].get("managedFields", ()) if "fieldsV1" in each]
     theirs: list[Object]
     live, wanted = ({k: v for k, v in obj.items() if k != "status"} for obj in (live, wanted))
-    has_null = _has_null_for_object(live, wanted)
+    empties = _empties(live, wanted)
     if "uid" in meta and "resourceVersion" in meta:
         ours, theirs = [_field_set(to_object(from_invalid_object(cls, live)))], []
-    elif has_null or any(each["manager"] == INSTANCE_MANAGER for each in entries):
+    elif empties or any(each["manager"] == INSTANCE_MANAGER for each in entries):
         ours = [
             each["fieldsV1"]
             for each in entries
@@ -89,7 +90,7 @@ def _clearing_patch(live: Object, cls: type, wanted: Object, manager: str) -> li
     else:
         return []
     result = _overlaid(live, wanted, ours, theirs)
-    if not has_null and result == _overlaid(live, wanted, [], []):
+    if not empties and result == _overlaid(live, wanted, [], []):
         return []
     return [
         *({"op": "remove", "path": _pointer(key)} for key in live if key not in result),

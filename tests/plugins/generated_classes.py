@@ -72,6 +72,9 @@ HASHABLE = [
 LEAVES = [
     *HASHABLE,
     (Any, JSON),
+    (pydantic.JsonValue, JSON),
+    (Literal["a"] | Literal["b"], st.sampled_from("ab")),
+    (Literal[Tier.HOT], st.just(Tier.HOT)),
     (dict, st.dictionaries(TEXT, JSON, max_size=2)),
     (list, st.lists(JSON, max_size=2)),
     (SplitResult, URLS.map(urlsplit)),

@@ -129,7 +129,7 @@ def test_a_class_that_cannot_be_read_back_is_refused(hint, reason):
         (list[float], [math.inf], "JSON has no inf"),
         (int, 2**63, "64 bits"),
         (str, "\ud800", "not valid Unicode"),
-        (datetime, datetime(2030, 1, 1), "no time zone"),  # noqa: DTZ001
+        (datetime, datetime(2030, 1, 1), "no time zone"),
         (Limits, MoreLimits(), "Limits lacks fields of MoreLimits"),
         (Any, {1}, "this set would be read back as a different list"),
         (dict, {1: 2}, "this dict would be read back"),
@@ -147,6 +147,10 @@ def test_a_value_of_a_similar_type_is_still_written_and_is_logged_once(caplog):
     assert [to_object(make((1, 2)))["spec"] for _ in range(2)] == [{"x": [1, 2]}] * 2
     [warning] = caplog.messages
     assert warning.endswith("spec.x: this tuple would be read back as a different list")
+
+
+def test_none_is_left_out_of_a_dict_whose_type_has_no_none():
+    assert to_object(holder(dict[str, str])[1]({"a": None}))["spec"] == {"x": {}}
 
 
 def test_a_default_that_json_lacks_is_left_out():

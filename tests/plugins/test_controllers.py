@@ -198,7 +198,7 @@ def test_a_wrong_list_of_controllers_is_rejected(controllers, message):
 @pytest.mark.parametrize(
     ("hint", "schema"),
     [
-        (float | None, {"type": "number"}),
+        (float | None, {"type": "number", "nullable": True}),
         (int | str, {"x-kubernetes-int-or-string": True}),
         (Literal["a", "b"], {"type": "string", "enum": ["a", "b"]}),
         (tuple[bool, ...], {"type": "array", "items": {"type": "boolean"}}),
@@ -215,8 +215,8 @@ def test_field_types_become_schemas(hint, schema):
 
 
 def test_a_type_without_a_schema_is_named_with_its_field():
-    odd = attrs.make_class("Odd", {"when": attrs.field(type=bytes)})
-    with pytest.raises(TypeError, match=r"Odd\.when: .*bytes.* has no OpenAPI schema"):
+    odd = attrs.make_class("Odd", {"when": attrs.field(type=complex)})
+    with pytest.raises(TypeError, match=r"Odd\.when: .*complex.* has no OpenAPI schema"):
         custom_resource("example.com/v1")(odd)
 
 

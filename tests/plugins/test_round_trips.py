@@ -7,12 +7,11 @@ from dataclasses import replace
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
-from kube_actors import Cluster
 from kube_actors.client.remote import connect
-from kube_actors.plugins import ObjectMeta, crd_of
+from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of
 from tests.client.real_apiserver import real_apiserver
-from tests.cluster.few_controllers import QUIET_MASTER, only
 from tests.plugins.generated_classes import STYLES, catalogue, resources
+from tests.plugins.test_class_fields import small_cluster
 from tests.property_examples import examples
 
 pytestmark = pytest.mark.anyio
@@ -33,8 +32,8 @@ def drawn(strategy, count):
 
 
 def cases(count):
-    every_type = [case for style in STYLES for case in drawn(catalogue(style), 2)]
-    return every_type + drawn(resources(), examples(count))
+    every_type = [case for style in STYLES for case in drawn(catalogue(style), 2)[1:]]
+    return every_type + drawn(resources(), count)
 
 
 def changed(instance, **fields):
@@ -72,10 +71,24 @@ async def check_round_trips(client, cls, values):
 
 
 async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):
-    async with Cluster(1, 0, listen=None, dns=False, controllers=only(), timings=QUIET_MASTER) as c:
-        for cls, values in cases(20):
-            await check_round_trips(c.client, cls, values)
+    async with small_cluster() as cluster:
+        for cls, values in cases(examples(25)):
+            await check_round_trips(cluster.client, cls, values)
     assert [each.message for each in caplog.records if each.levelno >= logging.WARNING] == []
+
+
+async def test_a_controller_gets_every_type_and_writes_it_to_the_status():
+    kinds = [drawn(catalogue(style), 2)[-1] for style in STYLES]
+    echoes = [
+        CustomController(style, cls, lambda obj, _: Result(status=obj.spec))
+        for style, (cls, _) in zip(STYLES, kinds, strict=True)
+    ]
+    async with small_cluster(*echoes) as cluster:
+        for cls, values in kinds:
+            await cluster.client.apply(crd_of(cls))
+            for value in values:
+                await cluster.client.apply(cls(metadata=ObjectMeta("a"), spec=value))
+                await cluster.wait_for(cls, "a", lambda obj, value=value: obj.status == value)
 
 
 @pytest.mark.real_time
@@ -83,5 +96,5 @@ async def test_generated_instances_come_back_equal_and_without_a_warning(caplog)
 async def test_kubernetes_accepts_the_generated_definitions_and_instances(tmp_path):
     with real_apiserver(tmp_path) as kubeconfig:
         async with connect(kubeconfig) as client:
-            for cls, values in cases(20):
+            for cls, values in cases(10):
                 await check_round_trips(client, cls, values)

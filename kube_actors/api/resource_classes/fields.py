@@ -111,6 +111,10 @@ def unwrap(hint: Any) -> tuple[Any, bool, tuple[Any, ...]]:
         return core, True, extras
     if origin is Literal and None in arguments and len(arguments) > 1:
         return Literal[tuple(each for each in arguments if each is not None)], True, ()
+    if origin is Union and all(get_origin(each) is Literal for each in arguments):
+        return unwrap(Literal[tuple(word for each in arguments for word in get_args(each))])
+    if getattr(hint, "__name__", "") == "JsonValue":  # pydantic's recursive alias.
+        return Any, False, ()
     if type(hint).__name__ in ("NewType", "TypeAliasType"):
         return unwrap(getattr(hint, "__supertype__", None) or hint.__value__)
     return hint, False, ()
@@ -174,7 +178,9 @@ def _fields_of(cls: Any) -> tuple[Field, ...]:
             Field(key, key, key, hint, None if key in cls.__required_keys__ else _unknown, {}, True)
             for key, hint in get_type_hints(cls, include_extras=True).items()
         )
-    return tuple(_attrs_fields(cls) if attrs.has(cls) else _dataclass_fields(cls))
+    fields = tuple(_attrs_fields(cls) if attrs.has(cls) else _dataclass_fields(cls))
+    given = {field.key for field in fields if field.parameter}
+    return tuple(field for field in fields if field.parameter or field.key not in given)
 
 
 def keeps_extras(cls: Any) -> bool:

@@ -101,7 +101,7 @@ def _union_schema(members: tuple[Any, ...], path: str, enclosing: Enclosing) -> 
 
 
 def _tagged_schema(tag: str, schemas: list[Object]) -> Object:
-    """Merge the members' fields, as a structural schema demands. ``oneOf`` has those required."""
+    """Merge the members' fields, as a structural schema demands. ``anyOf`` has those required."""
     properties: Object = {}
     for key, schema in (pair for each in schemas for pair in each["properties"].items()):
         # The server would add one member's default to the others, so the class fills it in.
@@ -114,7 +114,7 @@ def _tagged_schema(tag: str, schemas: list[Object]) -> Object:
         {"properties": {tag: {"enum": own["enum"]}}, "required": each.get("required", [tag])}
         for own, each in zip(tags, schemas, strict=True)
     ]
-    merged = {"type": "object", "properties": properties, "required": [tag], "oneOf": cases}
+    merged = {"type": "object", "properties": properties, "required": [tag], "anyOf": cases}
     is_open = any(_ANYTHING.keys() <= each.keys() for each in schemas)
     return merged | {"x-kubernetes-map-type": "atomic"} | (_ANYTHING if is_open else {})
 

@@ -2,7 +2,7 @@
 
 import logging
 import math
-from collections.abc import Iterator, Mapping, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from datetime import date, datetime
 from enum import Enum
@@ -12,7 +12,7 @@ from typing import Any, get_args
 from uuid import UUID
 
 from kube_actors.api.resource_classes.codec import below, decode
-from kube_actors.api.resource_classes.fields import Field, fields_of, is_model, unwrap
+from kube_actors.api.resource_classes.fields import Field, fields_of, is_model, mapping_of, unwrap
 from kube_actors.api.resource_classes.metadata import ObjectMeta
 from kube_actors.api.resource_classes.scalars import text_form
 from kube_actors.serialization import Malformed
@@ -54,14 +54,17 @@ def encode(value: Any, path: str, hint: Any = Any) -> Any:
         return _encode_instance(value, path)
     if form := next(filter(None, map(text_form, type(value).__mro__)), None):
         return form.write(value)
-    if isinstance(value, list | tuple | Set):
+    if isinstance(value, Sequence | Set):
         items = [encode(item, f"{path}[{at}]", hint) for at, item in enumerate(value)]
         # A set's order differs between processes, and another order would be a change.
         return sorted(items, key=_rank) if isinstance(value, Set) else items
     if isinstance(value, Mapping):
+        pair = mapping_of(unwrap(hint)[0])
+        has_no_null = bool(pair) and unwrap(pair[1])[0] is not Any and not unwrap(pair[1])[1]
         return {
-            str(encode(key, path)): encode(item, below(path, key), hint)
+            str(encode(key, path)): encode(item, below(path, key), pair[1] if pair else hint)
             for key, item in value.items()
+            if not (item is None and has_no_null)
         }
     raise Malformed(path, f"a {type(value).__name__} has no JSON form; convert the value first")
 
