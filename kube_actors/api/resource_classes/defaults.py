@@ -4,6 +4,7 @@ Calling a factory twice is not enough: the clock and the environment give the sa
 So its code must also refer only to data, and to classes and functions that do the same.
 """
 
+import builtins
 import dis
 import inspect
 import re
@@ -62,7 +63,7 @@ def _is_pure(thing: Any, seen: set[int]) -> bool:
 
 def _references(function: FunctionType, code: CodeType) -> Iterator[Any]:
     """Yield what a function's code refers to, and an opaque object for anything unknown."""
-    known = function.__builtins__ | function.__globals__
+    known = vars(builtins) | function.__globals__
     with suppress(ValueError):  # A variable of the enclosing function has no value yet.
         known |= inspect.getclosurevars(function).nonlocals
     for step in dis.get_instructions(code):
