@@ -1,0 +1,100 @@
+"""An instance of a generated class comes back equal through every way to write and read it."""
+
+import logging
+from copy import copy
+from dataclasses import replace
+
+import pytest
+from hypothesis import HealthCheck, Phase, given, settings
+
+from kube_actors.client.remote import connect
+from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of
+from tests.client.real_apiserver import real_apiserver
+from tests.plugins.generated_classes import STYLES, catalogue, resources
+from tests.plugins.test_class_fields import small_cluster
+from tests.property_examples import examples
+
+pytestmark = pytest.mark.anyio
+LABELS = {"changed": "even-if-the-spec-is-equal"}
+
+
+def drawn(strategy, count):
+    """Return examples, so that they can share a cluster."""
+    found = []
+
+    @settings(max_examples=count, suppress_health_check=list(HealthCheck), phases=[Phase.generate])
+    @given(strategy)
+    def collect(example):
+        found.append(example)
+
+    collect()
+    return found
+
+
+def cases(count):
+    every_type = [case for style in STYLES for case in drawn(catalogue(style), 2)[1:]]
+    return every_type + drawn(resources(), count)
+
+
+def changed(instance, **fields):
+    result = copy(instance)
+    for name, value in fields.items():
+        setattr(result, name, value)
+    return result
+
+
+async def check_round_trips(client, cls, values):
+    first, second, third, fourth = values
+    await client.apply([crd_of(cls), cls(metadata=ObjectMeta("applied"), spec=first)])
+    for value in (second, third, fourth):
+        await client.apply(cls(metadata=ObjectMeta("applied"), spec=value))
+        assert (await client.get(cls, "applied")).spec == value
+    await client.delete(cls, "applied")
+
+    found = await client.create(cls(metadata=ObjectMeta("a"), spec=first))
+    assert found.spec == first
+    await client.apply(cls(metadata=ObjectMeta("a"), spec=second))
+    found = await client.get(cls, "a")
+    assert found.spec == second
+    found = await client.update(changed(found, spec=third))
+    assert found.spec == third
+    for value in (first, second):
+        found = await client.update_status(changed(found, status=value))
+        assert found.status == value
+    version = found.metadata.resource_version
+    await client.apply(changed(found, spec=fourth, metadata=replace(found.metadata, labels=LABELS)))
+    found = await client.wait_for(cls, "a", lambda seen: seen.spec == fourth, timeout_s=0)
+    assert (found.spec, found.status) == (fourth, second)
+    assert await client.items(cls) == await client.list(cls) == [found]
+    async with client.watch(cls, resource_version=version) as events:
+        assert (await anext(events)).decode().spec == fourth
+
+
+async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):
+    async with small_cluster() as cluster:
+        for cls, values in cases(examples(25)):
+            await check_round_trips(cluster.client, cls, values)
+    assert [each.message for each in caplog.records if each.levelno >= logging.WARNING] == []
+
+
+async def test_a_controller_gets_every_type_and_writes_it_to_the_status():
+    kinds = [drawn(catalogue(style), 2)[-1] for style in STYLES]
+    echoes = [
+        CustomController(style, cls, lambda obj, _: Result(status=obj.spec))
+        for style, (cls, _) in zip(STYLES, kinds, strict=True)
+    ]
+    async with small_cluster(*echoes) as cluster:
+        for cls, values in kinds:
+            await cluster.client.apply(crd_of(cls))
+            for value in values:
+                await cluster.client.apply(cls(metadata=ObjectMeta("a"), spec=value))
+                await cluster.wait_for(cls, "a", lambda obj, value=value: obj.status == value)
+
+
+@pytest.mark.real_time
+@pytest.mark.system("kube-apiserver", "etcd", "etcdctl")
+async def test_kubernetes_accepts_the_generated_definitions_and_instances(tmp_path):
+    with real_apiserver(tmp_path) as kubeconfig:
+        async with connect(kubeconfig) as client:
+            for cls, values in cases(10):
+                await check_round_trips(client, cls, values)
