@@ -11,8 +11,7 @@ from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError
 from kube_actors.api import BUILTIN, Object, StatusError, errors
 from kube_actors.client.conditions import Condition, pod_unready_reason
-from kube_actors.client.streaming.pods import PodStreaming
-from kube_actors.client.streaming.shielding import run_shielded
+from kube_actors.client.streaming import PodStreaming, run_shielded
 from kube_actors.client.waiting import wait_for
 from kube_actors.serialization import Duration, checked
 

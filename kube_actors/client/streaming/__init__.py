@@ -15,6 +15,7 @@ from kube_actors.client.streaming.sessions import (
     SessionSize,
     send_to_session,
 )
+from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream
 
 __all__ = [
@@ -29,6 +30,7 @@ __all__ = [
     "SessionOutput",
     "SessionSize",
     "is_forwarded_header",
+    "run_shielded",
     "send_to_session",
     "spdy",
 ]
