@@ -17,7 +17,9 @@ from kube_actors.plugins import custom_resource
 REFERENCE = Path(__file__).parents[1] / "docs/reference.md"
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
 
-MADE_BY_THE_LIBRARY = {"Client", "PodHandle", "Faults", "FaultHandle", "Context", "Container"}
+MADE_BY_THE_LIBRARY = {
+    *("Client", "PodHandle", "JobResult", "Faults", "FaultHandle", "Context", "Container"),
+}
 CALLED_BY_THE_LIBRARY = {
     *("cluster_options", "drive", "life", "matches", "Container.run", "Container.signal"),
     *("Container.pause", "CustomController.serve", "Faults.connect", "Faults.connect_programs"),

@@ -6,14 +6,15 @@ from functools import partial
 from typing import Final
 
 import anyio
+from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError
-from kube_actors.api import BUILTIN, Object, StatusError, errors
+from kube_actors.api import BUILTIN, Object, StatusError, errors, has_condition
 from kube_actors.client.conditions import Condition, pod_unready_reason
 from kube_actors.client.streaming import PodStreaming, run_shielded
 from kube_actors.client.waiting import wait_for
-from kube_actors.serialization import Duration, checked
+from kube_actors.serialization import Duration, checked, warn_ignored
 
 _REMOVE_S: Final = 5.0
 _OWNER_LABEL: Final = "batch.kubernetes.io/controller-uid"
@@ -27,7 +28,7 @@ class JobResult:
     """The outcome of a finished Job.
 
     Attributes:
-        succeeded: Whether the Job is Complete.
+        succeeded: Whether the Job is Complete, and its last pod was not cut short by a deletion.
         exit_code: The exit code of the container that decided the outcome: the first that failed
             in the Job's last pod, or else the main container. None if that pod is gone.
         log: The standard output and standard error of that container.
@@ -56,10 +57,12 @@ class Jobs(PodStreaming):
         """Run a command once as a Job, and delete the Job when the call ends or is cancelled.
 
         A failed command does not raise. A pod that is evicted or whose node shuts down is replaced.
+        If an evicted program exits with 0, Kubernetes ends the Job, and the result is a failure.
 
         Args:
             image: The container image.
-            command: The program and its arguments; by default, the image's command.
+            command: The program and its arguments; by default, the image's command. They reach
+                the program unchanged, as does ``env``: ``$(NAME)`` is not expanded.
             env: The container's environment variables.
             namespace: Defaults to the client's.
             timeout_s: How long the Job may take; None waits for ever.
@@ -76,10 +79,14 @@ class Jobs(PodStreaming):
 
         try:
             await run_shielded(create, _REMOVE_S)
-            return await self._wait_unless_stuck(created[0]["metadata"], timeout_s)
+            result = await self._wait_unless_stuck(created[0]["metadata"], timeout_s)
         finally:
             for job in created:
                 await run_shielded(partial(self._remove, job["metadata"]), _REMOVE_S)
+        if command and result.log.startswith(f"simulated {image} started"):
+            warn_ignored("command", "a simulated node runs no programs; leave out runtime=")
+        # Without its pod, nothing shows that the command ran to its end.
+        return evolve(result, succeeded=result.succeeded and result.exit_code is not None)
 
     @checked
     async def wait_for_job(
@@ -106,7 +113,13 @@ class Jobs(PodStreaming):
         if pod is None or (container := _deciding_container(pod)) is None:
             problems.append("no finished container of the Job is left to read a log from")
         else:
-            exit_code = container["state"]["terminated"]["exitCode"]
+            ended = container["state"]["terminated"]
+            exit_code = ended["exitCode"]
+            if ended.get("reason") not in (None, "Completed", "Error"):
+                problems.append(": ".join(filter(None, (ended["reason"], ended.get("message")))))
+            if succeeded and _was_cut_short(pod):
+                succeeded = False
+                problems.append("the pod was evicted or deleted, and its program exited with 0")
             try:
                 log = await self.logs(
                     metadata["namespace"], pod["metadata"]["name"], container=container["name"]
@@ -148,8 +161,8 @@ def _single_run(
     container = {
         "name": "main",
         "image": image,
-        "command": [str(word) for word in command],
-        "env": [{"name": name, "value": value} for name, value in env.items()],
+        "command": [_escaped(word) for word in command],
+        "env": [{"name": name, "value": _escaped(value)} for name, value in env.items()],
     }
     return {
         "apiVersion": "batch/v1",
@@ -161,6 +174,15 @@ def _single_run(
             "template": {"spec": {"restartPolicy": "Never", "containers": [container]}},
         },
     }
+
+
+def _escaped(text: object) -> str:
+    """Keep the kubelet from expanding ``$(NAME)`` and ``$$`` in a text."""
+    return str(text).replace("$", "$$")
+
+
+def _was_cut_short(pod: Object) -> bool:
+    return "deletionTimestamp" in pod["metadata"] or has_condition(pod, "DisruptionTarget")
 
 
 def _ending(job: Object) -> Object | None:

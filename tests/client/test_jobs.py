@@ -11,6 +11,7 @@ pytestmark = pytest.mark.anyio
 SCRIPTS = {
     "slow": Script(run=Stage(30), stop_exit_code=143),
     "failing": Script(exit_code=3),
+    "obedient": Script(run=Stage(30), stop_exit_code=0),
     "missing": Script(pull=Stage(failure_rate=1)),
 }
 
@@ -39,12 +40,15 @@ async def assert_nothing_is_left(cluster):
 @pytest.mark.real_time
 @pytest.mark.both_loops
 async def test_a_real_command_gives_its_output_and_its_exit_code():
-    script = "import os, sys; print(os.environ['WORD']); sys.exit(3)"
+    script = "import os, sys; print(os.environ['WORD'], '$(WORD)'); sys.exit(3)"
     async with Cluster(masters=1, nodes=1) as cluster:
         result = await cluster.client.run_job(
-            "any", ["python", "-c", script], env={"WORD": "hello"}, timeout_s=120
+            "any", ["python", "-c", script], env={"WORD": "pa$$word"}, timeout_s=120
         )
-    assert (result.succeeded, result.exit_code, result.log) == (False, 3, "hello\n")
+        assert (
+            "no-such" in (await cluster.client.run_job("any", ["no-such"], timeout_s=120)).problem
+        )
+    assert (result.succeeded, result.exit_code, result.log) == (False, 3, "pa$$word $(WORD)\n")
 
 
 @pytest.mark.parametrize(("image", "exit_code"), [("slow", 0), ("failing", 3)])
@@ -74,14 +78,29 @@ async def test_a_cancelled_call_deletes_its_job():
         await assert_nothing_is_left(cluster)
 
 
-async def test_an_evicted_pod_is_replaced():
-    async def evict():
-        pod = await cluster.wait_for("pods", "Running")
-        await anyio.sleep(10)
-        await cluster.client.evict("default", pod["metadata"]["name"])
+async def evict(cluster):
+    pod = await cluster.wait_for("pods", "Running")
+    await anyio.sleep(10)
+    await cluster.client.evict("default", pod["metadata"]["name"])
 
+
+async def test_a_program_that_exits_with_0_at_its_eviction_has_not_succeeded():
     async with cluster_of() as cluster, anyio.create_task_group() as tasks:
-        tasks.start_soon(evict)
+        tasks.start_soon(evict, cluster)
+        result = await cluster.client.run_job("obedient")
+    assert not result.succeeded
+    assert result.problem
+
+
+async def test_a_command_that_a_simulated_node_does_not_run_gives_a_warning():
+    async with cluster_of() as cluster:
+        with pytest.warns(RuntimeWarning, match="command is ignored"):
+            await cluster.client.run_job("fine", ["false"])
+
+
+async def test_an_evicted_pod_is_replaced():
+    async with cluster_of() as cluster, anyio.create_task_group() as tasks:
+        tasks.start_soon(evict, cluster)
         started_s = anyio.current_time()
         assert (await cluster.client.run_job("slow")).exit_code == 0
         assert anyio.current_time() - started_s > 35

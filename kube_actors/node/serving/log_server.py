@@ -97,7 +97,8 @@ class LogServer:
                 tasks.start_soon(stop_when_unread, delivery, tasks.cancel_scope)
                 try:
                     with suppress(anyio.BrokenResourceError):
-                        if request.follow:  # Lets the API server send its headers at once.
+                        # An empty chunk lets an API server send its HTTP headers at once.
+                        if request.follow and delivery.source.startswith("apiserver/"):
                             await writer.send(LogChunk(Blob(b"")))
                         async with aclosing(read(query)) as chunks:
                             async for chunk in chunks:
