@@ -14,9 +14,10 @@ _NAMES_SHOWN_MAX: Final = 6
 
 @frozen
 class MemberState:
-    """The last status of a store member. If ``answers`` is False, all other fields are None.
+    """The last status of a store member. If ``answers`` is False, its numbers are None.
 
     ``leader`` is the number of the master that this member believes to be leading; 0 for none.
+    A ``learner`` has been added, and does not vote until it has caught up.
     """
 
     answers: bool
@@ -28,6 +29,7 @@ class MemberState:
     answering: int | None = None
     members: int | None = None
     read_only: bool | None = None
+    learner: bool = False
 
 
 @frozen
@@ -35,7 +37,7 @@ class StoreState:
     """The status of the store and of its members, which are keyed by master number.
 
     ``engine`` is True if an external store replaces the embedded Raft group. ``quorum`` names the
-    quorum system, unless it is the majority.
+    quorum system, unless it is the majority. ``alarms`` has the kinds of the active alarms.
     """
 
     members: Mapping[str, MemberState]
@@ -43,6 +45,12 @@ class StoreState:
     read_only: bool
     engine: bool
     quorum: str = ""
+    alarms: tuple[str, ...] = ()
+
+    @property
+    def voters(self) -> dict[str, MemberState]:
+        """The members that are not learners."""
+        return {number: member for number, member in self.members.items() if not member.learner}
 
     @property
     def without_majority(self) -> bool:
@@ -50,8 +58,8 @@ class StoreState:
 
         This can be true before the members themselves notice that they have lost the quorum.
         """
-        answering = sum(member.answers for member in self.members.values())
-        return self.read_only or (not self.quorum and answering <= len(self.members) // 2)
+        answering = sum(member.answers for member in self.voters.values())
+        return self.read_only or (not self.quorum and answering <= len(self.voters) // 2)
 
 
 @frozen
@@ -84,7 +92,8 @@ class NodeState:
 
     ``up`` is True if the node is running, whatever its ``Ready`` condition says. ``why`` is that
     condition's message while it is not true. An ``outdated`` node has not caught up with a restore
-    of the store, so its condition is the snapshot's.
+    of the store, so its condition is the snapshot's. A ``disconnected`` node is a process of its
+    own that has no connection to the master that reports.
     """
 
     ready: bool
@@ -92,6 +101,7 @@ class NodeState:
     unschedulable: bool
     why: str = ""
     outdated: bool = False
+    disconnected: bool = False
 
 
 @frozen
@@ -138,16 +148,19 @@ class ClusterStatus:
     def _problems(self) -> list[str]:
         groups: dict[str, list[str]] = {}
         for number, member in self.store.members.items():
-            if member.read_only:
+            if member.read_only or member.learner:
                 groups.setdefault(_why_read_only(member), []).append(f"store/{number}")
+        ready = {f"node/{name}": node for name, node in self.nodes.items() if node.ready}
         groups |= {
             "unreachable": self.silent_parts,
             "not Ready": [f"node/{name}" for name, node in self.nodes.items() if not node.ready],
+            "not connected": [name for name, node in ready.items() if node.disconnected],
             "not heard from since the restore": [
-                f"node/{name}" for name, node in self.nodes.items() if node.ready and node.outdated
+                name for name, node in ready.items() if node.outdated and not node.disconnected
             ],
         }
-        return [f"{_listed(names)} {problem}" for problem, names in groups.items() if names]
+        problems = [f"{_listed(names)} {problem}" for problem, names in groups.items() if names]
+        return [*problems, *map(_alarm_text, self.store.alarms)]
 
     @classmethod
     def read(cls, plain: object) -> "ClusterStatus":
@@ -161,8 +174,12 @@ class ClusterStatus:
         return {"health": self.headline, **_STATUS.write(self)}
 
 
+def _alarm_text(kind: str) -> str:
+    return f"the alarm {kind} blocks writes (see `kube-actors store alarms`)"
+
+
 def _why_read_only(member: MemberState) -> str:
-    if member.members == 0:
+    if member.learner or member.members == 0:
         return "still joining"
     if not member.leader and (member.answering or 0) > (member.members or 0) // 2:
         return "without a leader"
@@ -175,7 +192,7 @@ def _listed(names: list[str]) -> str:
 
 
 def _raft_health(store: StoreState) -> tuple[str, str]:
-    members = store.members
+    members = store.voters
     silent = [f"store/{number}" for number, member in members.items() if not member.answers]
     answering, majority = len(members) - len(silent), len(members) // 2 + 1
     count = f"{answering} of {len(members)} store members respond"

@@ -229,6 +229,6 @@ async def _across_restarts(run: RunningCluster) -> AsyncIterator[None]:
         try:
             yield
         finally:
-            run.memory.shutdown.machines = frozenset(machines) - run.faults.powered_off
+            run.memory.shutdown.note_stop(machines.values(), run.faults.powered_off)
             if run.programs is not None:
                 run.programs.programs.storage.is_closing = True

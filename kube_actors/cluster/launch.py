@@ -109,7 +109,7 @@ def _start_node(
         node = attrs.evolve(node, programs=run.program_wiring())
     machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")
     machine.is_simulated = not node.real
-    machine.was_shut_down = node.name in run.memory.shutdown.machines
+    run.memory.shutdown.inform(machine)
     machine.has_own_network = node.network is not None
     run.faults.machines[node.name] = machine
     serve = partial(run_node, resources.system, node, machine, resources.files, config.images)

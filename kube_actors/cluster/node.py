@@ -285,6 +285,7 @@ async def _run_kubelet(
         check_references=plan.check_references,
         awaits_attachments=plan.awaits_attachments,
         follows_shutdown=machine.was_shut_down and not machine.kubelet_started,
+        earlier_exits=machine.earlier_exits,
         lease_renew_s=timings.node_heartbeat_s,
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,

@@ -16,9 +16,10 @@ from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
 from kube_actors.node.name_files import hostname_of, names_of
 from kube_actors.node.pods import OWN_HOST_PATHS, PodCondition, PodFaults
-from kube_actors.node.registration import HEARTBEAT_SLOTS
+from kube_actors.node.registration import HEARTBEAT_SLOTS, has_own_kubelet
 from kube_actors.node.runtimes import ContainerRuntime, Script, SimulatedRuntime, Stage
 from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_thresholds
+from kube_actors.node.timestamps import format_timestamp
 
 if TYPE_CHECKING:
     from kube_actors.node.runtimes import ProcessRuntime
@@ -56,5 +57,7 @@ __all__ = [
     "names_of",
     "read_soft_thresholds",
     "read_thresholds",
+    "format_timestamp",
+    "has_own_kubelet",
     "run_kubelet",
 ]

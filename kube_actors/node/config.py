@@ -46,7 +46,8 @@ class KubeletConfig:
     With ``check_references``, a simulated container needs its ConfigMaps and Secrets as a real one
     does. ``awaits_attachments`` is false in a cluster where no controller attaches volumes.
     ``follows_shutdown`` is true if the node was stopped in good order, and has lost its containers
-    for that reason.
+    for that reason. ``earlier_exits`` has the ``terminated`` states, by container ID, of the
+    containers that had ended before that stop.
     """
 
     node_name: str
@@ -82,6 +83,7 @@ class KubeletConfig:
     check_references: bool = False
     awaits_attachments: bool = True
     follows_shutdown: bool = False
+    earlier_exits: Mapping[str, Mapping[str, Any]] = field(factory=dict, kw_only=True)
     hosts: Mapping[str, str] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:

@@ -251,7 +251,7 @@ class Kubelet:
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
         self._allocator.accept(entry, pod)
-        if self._config.follows_shutdown and fails_at_reboot(pod):
+        if self._config.follows_shutdown and fails_at_reboot(pod, self._config.earlier_exits):
             # The shutdown could not report this: it was cancelled, or no API server answered.
             runs = self._runtime.containers(entry.uid)
             if all(run.state is ContainerState.EXITED for run in runs):

@@ -61,7 +61,7 @@ class NodeReporter:
         self._clock = clock
         self._uid = ""
         self._pods_revision = 0
-        self._registered = False
+        self._registered = self._is_missing = False
         self._lease_version = ""
         self._status_at = 0.0
         self._failures = 0
@@ -88,6 +88,7 @@ class NodeReporter:
             is_due = not self._uid or now >= self._status_at
             if is_due or self._told_images != self._images or await self._is_outdated():
                 await self._report_node(now)
+                self._is_missing = False
                 self._status_at = now + config.status_report_s
             if self._has_lost_pods():
                 self.due_at = self._clock.now() + min(1.0, config.lease_renew_s)
@@ -95,8 +96,10 @@ class NodeReporter:
             await self._renew()
         except (StatusError, ActorError) as error:
             if isinstance(error, StatusError) and error.code == _NOT_FOUND:
-                self._uid = ""
+                was_unknown, self._uid = not self._uid, ""
                 if self._registered:
+                    if was_unknown:  # The first 404 may have been for the Lease.
+                        self._warn_of_missing_node()
                     self.due_at = slot_after(
                         self._clock.now(), config.lease_renew_s, config.node_name
                     )
@@ -132,6 +135,13 @@ class NodeReporter:
             with suppress(OSError):
                 self._images = listed_images(await runtime.list_images())
             await anyio.sleep(self._config.lease_renew_s)
+
+    def _warn_of_missing_node(self) -> None:
+        if not self._is_missing:
+            self._is_missing = True
+            why = "it was deleted, or the masters have another store; restart the node to rejoin"
+            who = f"kubelet/{self._config.node_name}"
+            log_event(logger, logging.WARNING, who, "node-not-found", why=why)
 
     def _note_outage(self, outage: str) -> None:
         if bool(outage) != self._is_down:

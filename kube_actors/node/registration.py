@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 LEASE_NAMESPACE = "kube-node-lease"
 _ROUNDING_S = 1e-5
+_OS_IMAGE = "kube_actors"
 HEARTBEAT_SLOTS = 40
 _IMAGES_MAX, _NAMES_MAX = 50, 5
 """The maximum number of images in a Node's status (``nodeStatusMaxImages``), and of names each."""
@@ -32,6 +33,11 @@ _TROUBLES = {
     "PIDPressure": ("True", "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
     "Ready": ("False", "KubeletNotReady", "node is shutting down"),
 }
+
+
+def has_own_kubelet(node: Object) -> bool:
+    """Check whether a kubelet of this package reports a Node, and not KWOK or a user."""
+    return bool(((node.get("status") or {}).get("nodeInfo") or {}).get("osImage") == _OS_IMAGE)
 
 
 def _architecture(config: KubeletConfig) -> str:
@@ -155,7 +161,7 @@ def node_status(
             "kubeletVersion": KUBELET_VERSION,
             "machineID": config.node_name,
             "operatingSystem": "linux",
-            "osImage": "kube_actors",
+            "osImage": _OS_IMAGE,
             "systemUUID": config.node_name,
         },
     }

@@ -10,6 +10,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import Object
+from kube_actors.cluster.shutdown import ShutdownRecord
 from kube_actors.node.lifecycle import fails_at_reboot
 from tests.cluster.few_controllers import only
 
@@ -96,6 +97,43 @@ async def test_only_a_crash_is_no_disruption(
                 data = shutil.copytree(data, tmp_path / "copy")
     async with cluster_of(data_dir=data) as cluster:
         assert await fate(cluster) == expected
+
+
+@pytest.mark.parametrize(
+    ("policy", "code", "phase"),
+    [("Never", 0, "Succeeded"), ("OnFailure", 0, "Succeeded"), ("Never", 3, "Failed")],
+)
+async def test_an_exit_that_no_api_server_heard_of_survives_the_stop(policy, code, phase) -> None:
+    starts = []
+
+    async def finish(container: Any) -> int:
+        starts.append(container)
+        await anyio.sleep(5)
+        return code
+
+    spec = {"restartPolicy": policy, "containers": [{"name": "c", "image": "app"}]}
+    cluster = cluster_of(images={"app": finish})
+    async with cluster:
+        await cluster.client.apply(
+            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}
+        )
+        await cluster.wait_for("pod/p", "Running")
+        cluster.faults.kill("master/1")
+        await anyio.sleep(10)
+    async with cluster:
+        status = (await cluster.wait_for("pod/p", phase))["status"]
+    assert status["containerStatuses"][0]["state"]["terminated"]["exitCode"] == code
+    assert (status.get("reason"), len(starts)) == (None, 1)
+
+
+def test_the_record_of_a_stop_is_read_back_and_an_earlier_record_still_opens(tmp_path) -> None:
+    (tmp_path / "shutdown").write_text("master/1\nnode/a\n")
+    exits = {"process://1": {"exitCode": 3, "message": "two words\nand a line"}}
+    first, second = ShutdownRecord(), ShutdownRecord()
+    with first.kept_in(tmp_path):
+        first.exits = exits
+    with second.kept_in(tmp_path):
+        assert (second.machines, second.exits) == ({"master/1", "node/a"}, exits)
 
 
 def running(policy: str, state: str = "running", **container: Any) -> Object:

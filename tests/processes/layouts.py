@@ -153,9 +153,17 @@ class SeparateProcesses(Layout):
         self.stop(*self.masters)
 
     def stop_gracefully(self):
-        for name in ("n1", "m1"):
-            self.stop(name)
-            self.start(name)
+        self.stop("n1")
+        self.await_health("node/n1 not")  # Not connected, and later not Ready.
+        self.start("n1")
+        self.stop("m1")
+        self.start("m1")
+
+    def await_health(self, words):
+        def check():
+            assert words in self.status()["health"]
+
+        insist(check)
 
     def crash(self):
         self.kill("n2", *self.masters)
@@ -165,6 +173,7 @@ class SeparateProcesses(Layout):
         assert "m4 is member 4" in self.administer("store", "add", "m4")
         with pytest.raises(AssertionError, match="is called 'm4' already"):
             self.administer("store", "add", "m4")
+        self.await_health("3 of 3 store members respond, but store/4 still joining")
         self._define("m4", f"--join=m4@4=127.0.0.1:{self._ports['m4']}", "--learner")
         self.start("m4")
         assert "learner" in self.administer("store", "members")

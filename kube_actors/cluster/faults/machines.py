@@ -1,7 +1,7 @@
 """The machines of a cluster, and which machine each actor runs on."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Final
+from typing import Any, Final
 
 import attrs
 
@@ -31,6 +31,7 @@ class Machine:
         cache: The watch cache of a master's latest API server.
         kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
         was_shut_down: Whether it is a node whose previous run ended in good order.
+        earlier_exits: The states of the containers that ended in that run, by container ID.
         is_simulated: Whether it is a simulated node of a cluster that runs in one process.
         has_own_network: Whether it is a node of the namespace network.
     """
@@ -50,6 +51,7 @@ class Machine:
     has_own_network: bool = False
     was_shut_down: bool = False
     is_removed: bool = False
+    earlier_exits: Mapping[str, Mapping[str, Any]] = attrs.field(factory=dict)
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.

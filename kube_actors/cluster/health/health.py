@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterable
 
 import anyio
+from attrs import evolve
 
 from kube_actors.actor import Actor, ActorError
 from kube_actors.admin_api import MemberState, StoreState
@@ -52,6 +53,8 @@ class Health:
         """The polling interval while there are requests."""
         self.is_removed: Callable[[int], bool] = lambda master: False
         """Checks whether a master runs on although its member has left the store."""
+        self.is_learner: Callable[[int], bool] = lambda master: False
+        """Checks whether a master's member has been added, but does not vote yet."""
         self.failure = ""
         """The error of the last failed status request."""
 
@@ -142,12 +145,15 @@ class Health:
     def describe(self) -> StoreState:
         """Return the store's members, leader and read-only state, for ``Cluster.status``."""
         members = {
-            str(number): self._state(status)
+            str(number): evolve(self._state(status), learner=self.is_learner(number))
             for number, status in self._known.items()
             if not self.is_removed(number)
         }
         quorum = "" if self.quorum.is_majority else str(self.quorum)
-        return StoreState(members, self.leader, self.read_only, self._engine is not None, quorum)
+        current = (status for status in self._known.values() if status and not status.read_only)
+        alarms = sorted({alarm.kind.name for status in current for alarm in status.alarms})
+        is_external = self._engine is not None
+        return StoreState(members, self.leader, self.read_only, is_external, quorum, tuple(alarms))
 
     def _state(self, status: MemberStatus | None) -> MemberState:
         if status is None:

@@ -62,7 +62,7 @@ from kube_actors.cluster.directory import (
     record_master_count,
     store_number,
 )
-from kube_actors.cluster.faults import Machine, SharedFaults
+from kube_actors.cluster.faults import Machine, SharedFaults, cached
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
 from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
@@ -79,6 +79,7 @@ from kube_actors.cluster.readiness import node_states, with_outdated_nodes
 from kube_actors.cluster.restored_store import Restore
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.faults import Pause
+from kube_actors.node import has_own_kubelet
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.serialization import make_private_directory
@@ -191,6 +192,10 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         current = [n for n in (self.number, *members) if (s := members.get(n)) and not s.read_only]
         client = self._client_of(next(iter(current), self.number))
         nodes = await node_states(client, self._faults, self._knows_node)
+        for entry in cached(self._faults.machines, "nodes"):
+            node = nodes.get(entry.name)
+            if node and not node.up and has_own_kubelet(entry.decode()):
+                nodes[entry.name] = attrs.evolve(node, disconnected=True)
         if self._restore.revision:
             nodes = with_outdated_nodes(nodes, self._faults, self._restore.revision)
         return ClusterStatus(
@@ -305,6 +310,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         # Use only the local API server: a stopped peer would block its users.
         self.client = self._client_of(self.number)
         self.health = Health(actor, self.masters, self.app)
+        self.health.is_learner = lambda number: number in self.master_list.learners
         self.master_list.changed = self._follow
         self._faults = SharedFaults(root, links, self.app.faults, self._machine)
         self.health.quorum = self._faults.quorum = self._quorum

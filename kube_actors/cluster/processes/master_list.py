@@ -37,6 +37,7 @@ class MasterList:
         self.number = join.number(name)
         self.places = join.places
         self.addresses: tuple[MasterAddress, ...] = ()
+        self.learners: frozenset[int] = frozenset()
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
 
     def may_hold(self, name: str, address: str, *, has_master_certificate: bool) -> bool:
@@ -54,6 +55,7 @@ class MasterList:
         if not members:
             return
         self.addresses = tuple(filter(None, map(_address_of, members)))
+        self.learners = frozenset(place_of(one) for one in members if one.learner)
         self.join.admitted.update(one.name for one in members if one.name)
         known = self.join.places
         places = {place_of(one): one.name for one in members}

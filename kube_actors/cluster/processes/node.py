@@ -124,6 +124,12 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                 "again with `kube-actors pki issue --node`",
                 name,
             )
+        if options.data_dir is None and options.runtime != "simulated":
+            logging.getLogger(__name__).warning(
+                "%s has no --data-dir: the files in its pods' volumes and claims are deleted when "
+                "this process stops",
+                name,
+            )
         masters = KnownMasters(options.join, options.pki.number(name))
         plan = self._plan(masters.apiservers)
         sweep_scratch()
@@ -153,7 +159,7 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                     actor, plan.apiservers, user=f"system:node:{name}", groups=("system:nodes",)
                 )
                 machine = Machine(plan.name, uses_cri=options.runtime == "cri")
-                machine.was_shut_down = plan.name in shutdown.machines
+                shutdown.inform(machine)
                 faults = SharedFaults(root, links, FaultRuleSet(anyio.current_time), machine)
                 actor.spawn(run_agent, system, name, faults)
                 discovery.spawn(masters.follow, discovery, self.network)
@@ -174,7 +180,7 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                     try:
                         yield self
                     finally:
-                        shutdown.machines = frozenset({plan.name}) - faults.powered_off
+                        shutdown.note_stop([machine], faults.powered_off)
 
     def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options

@@ -24,6 +24,8 @@ from kube_actors.node.runtimes import (
 from kube_actors.node.timestamps import parse_timestamp
 
 Runs = Mapping[str, Sequence[ContainerStatus]]
+Exits = Mapping[str, Mapping[str, Any]]
+"""The ``terminated`` states of containers that ended before their node stopped, by container ID."""
 NOT_LOCATED = {
     "exitCode": 137,
     "reason": "ContainerStatusUnknown",
@@ -120,13 +122,15 @@ class Observed:
         return runs[-1] if runs else None
 
 
-def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[str]]:
+def recover_runs(
+    pod: Object, known: Runs, now: float, exits: Exits | None = None
+) -> tuple[Runs, frozenset[str]]:
     """Reconstruct, from the pod's status, the container instances that the runtime has lost.
 
     ``known`` has the instances (runs) that the runtime still knows, by container name. Returns all
     runs, and the names of the containers that have only a reconstructed one. A lost running
-    container counts as exited with 137 and reason ContainerStatusUnknown. It remains the previous
-    run until the status reports its replacement.
+    container counts as exited with 137 and reason ContainerStatusUnknown, unless ``exits`` has its
+    real end. It remains the previous run until the status reports its replacement.
     """
     recovered: dict[str, Sequence[ContainerStatus]] = dict(known)
     stale: list[str] = []
@@ -134,19 +138,24 @@ def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[
         runs = known.get(name, ())
         if runs and (len(runs) > 1 or runs[0].attempt <= entry.get("restartCount", 0)):
             continue
-        if (run := _recover(pod, entry, now)) is not None:
+        if (run := _recover(pod, entry, now, exits or {})) is not None:
             recovered[name] = (run, *runs)
             if not runs:
                 stale.append(name)
     return recovered, frozenset(stale)
 
 
-def _recover(pod: Object, entry: dict[str, Any], now: float) -> ContainerStatus | None:
+def _recover(
+    pod: Object, entry: dict[str, Any], now: float, exits: Exits
+) -> ContainerStatus | None:
     state = entry.get("state") or {}
     running = state.get("running")
     ended = state.get("terminated") or (entry.get("lastState") or {}).get("terminated")
     if running is not None:
-        ended = {**NOT_LOCATED, "startedAt": running.get("startedAt")}
+        ended = {
+            **exits.get(entry.get("containerID", ""), NOT_LOCATED),
+            "startedAt": running.get("startedAt"),
+        }
     if not ended or ("containerID" not in entry and ended.get("message") == NOT_LOCATED["message"]):
         return None
     user = (entry.get("user") or {}).get("linux")

@@ -2,7 +2,7 @@
 
 from kube_actors.api import Object, container_statuses
 from kube_actors.node.lifecycle.actions import TERMINAL
-from kube_actors.node.lifecycle.observation import Eviction, recover_runs
+from kube_actors.node.lifecycle.observation import Eviction, Exits, recover_runs
 from kube_actors.node.lifecycle.restarts import Role, restarts, roles
 
 
@@ -12,7 +12,7 @@ def shutdown_eviction(grace_s: float) -> Eviction:
     return Eviction("Terminated", text, grace_s)
 
 
-def fails_at_reboot(pod: Object) -> bool:
+def fails_at_reboot(pod: Object, exits: Exits | None = None) -> bool:
     """Check whether a pod's status shows a running container that would not start again."""
     if (pod.get("status") or {}).get("phase") in TERMINAL or "deletionTimestamp" in pod["metadata"]:
         return False
@@ -23,4 +23,5 @@ def fails_at_reboot(pod: Object) -> bool:
         if role is not Role.EPHEMERAL
         and (statuses.get(container["name"], {}).get("state") or {}).get("running")
         and container["name"] in lost
+        and lost[container["name"]][-1].id not in (exits or ())
     )

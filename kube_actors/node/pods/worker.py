@@ -106,6 +106,7 @@ class PodWorker:
         self._resizer = Resizer(context)
         self._shortcoming = ""
         self._halt: Eviction | None = None
+        self._earlier_exits = config.earlier_exits
 
     async def services(self) -> tuple[Object, ...]:
         """Return all Services."""
@@ -233,7 +234,7 @@ class PodWorker:
         known: dict[str, list[ContainerStatus]] = {}
         for run in self._runtime.containers(entry.uid):
             known.setdefault(run.name, []).append(run)
-        runs, stale = recover_runs(pod, known, now)
+        runs, stale = recover_runs(pod, known, now, self._earlier_exits)
         if (sandbox := self._runtime.sandbox(entry.uid)) and sandbox.former:
             stale |= {name for name, several in known.items() if several[-1].id in sandbox.former}
         hooks = entry.hooking or {}
