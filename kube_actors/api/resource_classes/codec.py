@@ -46,7 +46,7 @@ def from_object(kind: object, obj: Object) -> Any:
             with suppress(Malformed):
                 return decode(kind, {**obj, "status": {}}, "")
             return _salvage(kind, obj, "")
-        title = f"{kind.__name__} {shown(obj['metadata']['name'])}"
+        title = f"{kind.__name__} {shown(obj['metadata'].get('name', ''))}"
         raise Malformed(error.path, f"{error.text} (in {title})") from error.__cause__
 
 
@@ -125,8 +125,8 @@ def _decode_key(hint: Any, key: str, path: str) -> Any:
 def _decode_scalar(hint: Any, value: Any, path: str) -> Any:
     if get_origin(hint) is Literal:
         return choices_of(hint)[_choice(list(choices_of(hint)), value, path)]
-    if hint is float and type(value) is int and abs(value) > 2**53:
-        return float(value)  # Go writes a large float without a decimal point.
+    if hint is float and type(value) is int:
+        return float(value)  # Go writes a whole float without a decimal point.
     try:
         if form := text_form(hint):
             is_number = type(value) is int and "type" not in form.schema
@@ -139,27 +139,17 @@ def _decode_scalar(hint: Any, value: Any, path: str) -> Any:
 
 
 def _decode_class(cls: Any, value: Any, path: str) -> Any:
-    arguments, assigned = {}, {}
+    arguments = {}
     for field in fields_of(cls):
         where = below(path, field.key)
-        if field.key not in value:
-            if field.parameter and field.default is None:
-                raise Malformed(where, "it is missing")
-        elif field.parameter:
+        if field.parameter and field.key in value:
             arguments[field.parameter] = decode(field.hint, value[field.key], where)
-        else:
-            # Earlier CRDs stored the default of a computed field, which must not replace its value.
-            with suppress(Malformed):
-                item = decode(field.hint, value[field.key], where)
-                if field.default is None or item != field.default():
-                    assigned[field.name] = item
+        elif field.parameter and field.default is None:
+            raise Malformed(where, "it is missing")
     try:
-        instance = cls(**arguments)
+        return cls(**arguments)
     except ValueError as error:
         raise Malformed(path, str(error)) from error
-    for name, item in assigned.items():
-        object.__setattr__(instance, name, item)
-    return instance
 
 
 def _decode_pydantic(cls: Any, value: Any, path: str) -> Any:
@@ -180,9 +170,12 @@ def _decode_pydantic(cls: Any, value: Any, path: str) -> Any:
 
 def _for_pydantic(annotation: Any, value: Any, path: str) -> Any:
     """Use pydantic's field names, drop unknown fields, and decode what it spells otherwise."""
-    hint = unwrap(annotation)[0]
+    hint, _, extras = unwrap(annotation)
     if value is None:
         return None
+    for extra in (each for outer in extras for each in getattr(outer, "metadata", [outer])):
+        if hint is bytes and hasattr(extra, "encoder"):  # Such as Base64Bytes, which decodes.
+            return extra.encoder.encode(decode(hint, value, path))
     with suppress(Malformed):  # A validator of the model may still convert the value.
         hint = _member(hint, value, path)
     if hint in (bytes, timedelta) or (isinstance(hint, type) and attrs.has(hint)):

@@ -1,6 +1,7 @@
 """``custom_resource``: declares a class as a kind, and derives its CustomResourceDefinition."""
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from typing import Any, TypeVar
 
@@ -9,7 +10,7 @@ from kube_actors.api.resource_classes.codec import from_invalid_object
 from kube_actors.api.resource_classes.fields import fields_of, is_model
 from kube_actors.api.resource_classes.schema import schema_of
 from kube_actors.api.resource_classes.writing import encode, to_data
-from kube_actors.serialization import checked
+from kube_actors.serialization import Malformed, checked
 
 T = TypeVar("T")
 
@@ -125,7 +126,10 @@ def has_other_status(instance: Any, stored: Object) -> bool:
         status = getattr(instance, field.name)
         was_read = "uid" in to_object(instance)["metadata"]
         if was_read or not (status is None or (field.default and status == field.default())):
-            return bool(status != getattr(from_invalid_object(type(instance), stored), field.name))
+            kept = getattr(from_invalid_object(type(instance), stored), field.name)
+            with suppress(Malformed):  # As data, which lacks the computed fields.
+                return bool(encode(status, "") != encode(kept, ""))
+            return True
     return False
 
 

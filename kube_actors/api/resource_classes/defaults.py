@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy, deepcopy
+from decimal import Decimal
 from functools import partial
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, get_origin
@@ -23,8 +24,9 @@ from kube_actors.serialization import Malformed
 _PURE = (copy, deepcopy, sorted, range, zip, enumerate, len, min, max, sum, None)
 _IMPURE_NAMES = {"now", "utcnow", "today", "cwd", "home", "read_text", "read_bytes"}
 _TIME = re.compile(r"\d{4}-\d\d-\d\d(T[\d:.]+)?")
-_SAMPLES = 32
-"""A factory that tosses a coin gives this many equal results once in two billion declarations."""
+_NUMBER = re.compile(r"\d+(?:\.\d+)?")
+_SAMPLES = 36
+"""A factory that tosses a coin gives this many ordered results once in two billion declarations."""
 
 
 def has_constant_default(field: Field) -> bool:
@@ -33,12 +35,12 @@ def has_constant_default(field: Field) -> bool:
 
 
 def is_generated(field: Field) -> bool:
-    """Check whether a field's factory is seen to give different values, apart from the time."""
+    """Check whether a field's factory gives different values, other than numbers that only rise."""
     assert field.default is not None
     with suppress(Malformed):
-        samples = (_TIME.sub("", repr(encode(field.default(), ""))) for _ in range(_SAMPLES))
-        first = next(samples)
-        return any(sample != first for sample in samples)
+        samples = [_TIME.sub("", repr(encode(field.default(), ""))) for _ in range(_SAMPLES)]
+        numbers = [[Decimal(each) for each in _NUMBER.findall(sample)] for sample in samples]
+        return len({_NUMBER.sub("", each) for each in samples}) > 1 or numbers != sorted(numbers)
     return False
 
 
@@ -49,6 +51,8 @@ def _is_pure(thing: Any, seen: set[int]) -> bool:
     parts: list[Any]
     if isinstance(thing, partial):
         parts = [thing.func, *thing.args, *thing.keywords.values()]
+    elif isinstance(thing, MethodType) and isinstance(thing.__self__, type):
+        parts = [thing.__self__, thing.__func__]  # Such as date.today under virtual time.
     elif isinstance(thing, MethodType | BuiltinMethodType):
         return thing.__name__ not in _IMPURE_NAMES and _is_pure(thing.__self__, seen)
     elif isinstance(thing, FunctionType):

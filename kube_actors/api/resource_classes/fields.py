@@ -61,7 +61,6 @@ class Field:
         default: Returns its default; None if the field is required.
         schema: OpenAPI keywords that the user added.
         has_factory: ``default`` is the user's function, whose result may vary.
-        is_compared: Equality of instances depends on the field.
     """
 
     name: str
@@ -71,7 +70,6 @@ class Field:
     default: Callable[[], Any] | None
     schema: Mapping[str, Any]
     has_factory: bool = False
-    is_compared: bool = True
 
     @property
     def stores_null(self) -> bool:
@@ -202,10 +200,8 @@ def _attrs_fields(cls: Any) -> Iterator[Field]:
         if has_factory := isinstance(field.default, attrs.Factory):  # type: ignore[arg-type]
             default = _unknown if field.default.takes_self else field.default.factory
         parameter, schema = field.alias if field.init else "", field.metadata.get("schema", {})
-        key, is_compared = camel_case(field.name), bool(field.eq)
-        yield Field(
-            field.name, key, parameter, field.type, default, schema, has_factory, is_compared
-        )
+        key = camel_case(field.name)
+        yield Field(field.name, key, parameter, field.type, default, schema, has_factory)
 
 
 def _dataclass_fields(cls: Any) -> Iterator[Field]:
@@ -217,7 +213,7 @@ def _dataclass_fields(cls: Any) -> Iterator[Field]:
             default = field.default_factory
         parameter, has_factory = name if field.init else "", default is field.default_factory
         key = camel_case(name)
-        yield Field(name, key, parameter, hints[name], default, schema, has_factory, field.compare)
+        yield Field(name, key, parameter, hints[name], default, schema, has_factory)
 
 
 def _pydantic_fields(cls: Any) -> Iterator[Field]:

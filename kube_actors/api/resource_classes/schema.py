@@ -1,6 +1,7 @@
 """The structural OpenAPI schema of a user's class, with controller-gen's mapping of types."""
 
 import inspect
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from enum import Flag
@@ -33,6 +34,9 @@ _SUPPORTED = (
     "Enum or Literal with values of one type, a list, tuple, set, dict or union of these, Any, a "
     "TypedDict, an attrs class, a dataclass or a pydantic model"
 )
+_UNICODE = {r"\w": r"\pL\pM\pN\p{Pc}\w", r"\d": r"\p{Nd}\d", r"\s": r"\pZ\v\x85\s"}
+_TOKEN = re.compile(r"\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^]])*\]|\(\?<?[=!]")
+_UNTRANSLATABLE = re.compile(r"\\[bB1-9]|\(|\[\^.*\\[WDS]")
 Enclosing = tuple[type, ...]
 
 
@@ -47,7 +51,8 @@ def schema_of(annotation: Any, path: str, enclosing: Enclosing = (), null: bool 
         schema["nullable"] = True
         if "enum" in schema:  # Kubernetes tests a null against `enum`, but not against `allOf`.
             schema["allOf"] = [{"enum": schema.pop("enum")}]
-    return schema if text_form(hint) else schema | _constraints(extras, schema.get("type", ""))
+    limits = {} if text_form(hint) else _constraints(extras, schema.get("type", ""))
+    return schema | _with_go_pattern(limits)
 
 
 def _type_schema(hint: Any, path: str, enclosing: Enclosing) -> Object:
@@ -198,3 +203,16 @@ def _constraints(extras: Iterable[Any], kind: str) -> Object:
                 if name in ("gt", "lt"):
                     found[f"exclusive{keyword.capitalize()}"] = True
     return found
+
+
+def _with_go_pattern(keywords: Object) -> Object:
+    """Widen a pattern's classes, which are ASCII in Go. Only the model checks what Go cannot."""
+    pattern = keywords.pop("pattern", "")
+    if not pattern or any(map(_UNTRANSLATABLE.match, _TOKEN.findall(pattern))):
+        return keywords
+
+    def widen(token: re.Match[str]) -> str:
+        wide = re.sub(r"\\.", lambda escape: _UNICODE.get(escape[0], escape[0]), token[0])
+        return f"[{wide}]" if token[0] in _UNICODE else token[0] if token[0][1] == "^" else wide
+
+    return keywords | {"pattern": _TOKEN.sub(widen, pattern)}

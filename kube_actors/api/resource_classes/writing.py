@@ -99,18 +99,6 @@ def _encode_instance(instance: Any, path: str) -> dict[str, Any]:
     data |= _encode_fields(instance, [field for field in fields if field.parameter], path)
     if isinstance(instance, ObjectMeta):
         return {key: item for key, item in data.items() if item}
-    if computed := [field for field in fields if field.is_compared and not field.parameter]:
-        # A value that the constructor computes again is not stored, so that it cannot go stale.
-        rebuilt = _read_back(instance, data)
-        assigned = [
-            field
-            for field in computed
-            if rebuilt is not _ABSENT
-            and getattr(instance, field.name, _ABSENT) != getattr(rebuilt, field.name, _ABSENT)
-        ]
-        for field in assigned:
-            with suppress(Malformed):  # Such as a lock, or a connection.
-                data |= _encode_fields(instance, [field], path)
     return dict(data)
 
 
@@ -135,12 +123,13 @@ def _read_back(instance: Any, data: Any) -> Any:
 
 
 def _check_read_back(instance: Any, data: Any) -> None:
-    if (first := _read_back(instance, data)) is _ABSENT:
-        return
     name = type(instance).__name__
+    if (first := _read_back(instance, data)) is _ABSENT:
+        _warn_once(f"{name}: the class rejects this instance's data, so reading it will fail")
+        return
     differences = list(_differences(instance, first, name))
     if not differences and instance != first and first == _read_back(instance, data):
-        _warn_once(f"{name}: a private attribute or a computed field would not be read back equal")
+        _warn_once(f"{name}: a private attribute or a field with init=False is not stored")
     for path, written, read in differences:
         old, new = type(written), type(read)
         if is_model(old) and is_model(new) and len(fields_of(old)) > len(fields_of(new)):
