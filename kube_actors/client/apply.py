@@ -25,8 +25,8 @@ from kube_actors.api.manifest import (
     parse_manifest,
 )
 from kube_actors.api.resource_classes import Model, has_other_status, is_resource, to_object
-from kube_actors.client.clearing import apply_instance
 from kube_actors.client.errors import NoResponse
+from kube_actors.client.instances import adopt_fields, kept_fields
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
 
@@ -138,25 +138,28 @@ async def _apply(
     name = metadata.get("name", "")
     if not name:
         stored = await client.create(wanted, validation="Strict")
-    elif instance is not None:
-        stored = await apply_instance(client, kind, type(instance), wanted, MANAGER, force)
     else:
+        if instance is not None:
+            await adopt_fields(client, kind, wanted, MANAGER)
         stored = await client.patch(
             kind, name, wanted, place, type="apply", manager=MANAGER, force=force
         )
-    if instance is not None:
+    if instance is None:
+        if kind.has_status and _ignores_status(obj, stored):
+            client._warn_of_status("apply", stored)
+        return stored
+    if paths := ", ".join(kept_fields(type(instance), wanted, stored)):
+        client._warn(stored, f"apply did not clear {paths}: use update to replace the object")
+    else:
         client._warn_of_lost_nulls(wanted, stored)
-    if kind.has_status and client.transport.warnings and _ignores_status(source, stored):
-        text = f"apply ignores the status of a {kind.kind}: write a status with update_status"
-        client.transport.warnings.say(f"{kind.kind} {stored['metadata']['name']}", text)
+    if has_other_status(instance, stored):
+        client._warn_of_status("apply", stored)
     return stored
 
 
-def _ignores_status(source: ManifestObject, stored: Object) -> bool:
+def _ignores_status(obj: Object, stored: Object) -> bool:
     """Check for a status that the user set, unlike the empty status that generators write."""
-    if source.instance is not None:
-        return has_other_status(source.instance, stored)
-    status, was_read = source.value.get("status"), "uid" in (source.value.get("metadata") or ())
+    status, was_read = obj.get("status"), "uid" in (obj.get("metadata") or ())
     return (was_read or _differs(status, None)) and _differs(status, stored.get("status"))
 
 

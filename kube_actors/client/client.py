@@ -18,7 +18,13 @@ from kube_actors.client.servers import ServerList
 from kube_actors.client.targets import split_target
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
-from kube_actors.client.waiting import Conditions, Written, wait_for, wait_for_instance
+from kube_actors.client.waiting import (
+    Conditions,
+    Written,
+    accepts_condition_after_name,
+    wait_for,
+    wait_for_instance,
+)
 from kube_actors.client.warning_log import WarningLog
 from kube_actors.serialization import Duration, checked, warn_ignored
 
@@ -242,8 +248,8 @@ class Client(Verbs, Jobs):
         self,
         kind: type[T],
         name: str,
-        condition: Literal["delete"],
         /,
+        condition: Literal["delete"],
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
@@ -253,12 +259,13 @@ class Client(Verbs, Jobs):
         self,
         kind: type[T],
         name: str,
-        condition: Conditions[T] = "",
         /,
+        condition: Conditions[T] = "",
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
     ) -> T: ...
+    @accepts_condition_after_name  # type: ignore[misc]
     @checked
     async def wait_for(
         self,
@@ -280,7 +287,7 @@ class Client(Verbs, Jobs):
             condition: A condition type or phase (``Available``, ``Running``), ``Type=Status``,
                 "create", "delete", ``jsonpath={.path}=value``, a CEL expression over ``object``,
                 or a plain function of the object. Several are awaited in order.
-            instance_condition: The condition after a class and a name; pass it by position.
+            instance_condition: The condition after a class and a name, also called ``condition``.
             timeout_s: How long to wait; 0 checks once, and None waits for ever.
             namespace: For a target that names none; defaults to the client's.
 

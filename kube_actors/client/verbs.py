@@ -22,6 +22,7 @@ from kube_actors.api.manifest import dump_json
 from kube_actors.api.resource_classes import (
     Model,
     from_object,
+    has_other_status,
     is_resource,
     resource_name,
     to_object,
@@ -372,17 +373,28 @@ class Verbs:
     async def _write(self, method: str, path: str, obj: object, data: Object, query: Query) -> Any:
         if data is obj:
             return await self._send(method, path, data, query)
+        from_object(type(obj), data)  # Raises before an object is stored that cannot be returned.
         query += query_of(fieldManager=INSTANCE_MANAGER)
         stored = await self._send(method, path, data, query)
         is_status = method == "PUT" and path.endswith(f"/{stored['metadata']['name']}/status")
         self._warn_of_lost_nulls(data, stored, is_status=is_status)
+        if not is_status and has_other_status(obj, stored):
+            self._warn_of_status("update" if method == "PUT" else "create", stored)
         return from_object(type(obj), stored)
+
+    def _warn(self, stored: Object, text: str) -> None:
+        if self.transport.warnings:
+            self.transport.warnings.say(f"{stored['kind']} {stored['metadata']['name']}", text)
+
+    def _warn_of_status(self, verb: str, stored: Object) -> None:
+        remedy = "write a status with update_status"
+        self._warn(stored, f"{verb} ignores the status of a {stored['kind']}: {remedy}")
 
     def _warn_of_lost_nulls(self, sent: Object, stored: Object, *, is_status: bool = False) -> None:
         sent = {key: value for key, value in sent.items() if (key == "status") == is_status}
-        if self.transport.warnings and (paths := ", ".join(_lost_nulls(sent, stored))):
-            text = f"None was not stored in {paths}: apply crd_of({stored['kind']}) to allow None"
-            self.transport.warnings.say(f"{stored['kind']} {stored['metadata']['name']}", text)
+        if paths := ", ".join(_lost_nulls(sent, stored)):
+            remedy = f"apply crd_of({stored['kind']}) to allow None"
+            self._warn(stored, f"None was not stored in {paths}: {remedy}")
 
     @overload
     async def update(

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import anyio
 
@@ -28,6 +28,7 @@ from kube_actors.serialization import Duration, checked, seconds_of
 Written = str | Callable[[Object], object]
 """A condition as users write it."""
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 Conditions = str | Callable[[T], object] | Sequence[str | Callable[[T], object]]
 """One or more conditions on the instances of a class."""
 
@@ -193,6 +194,18 @@ async def wait_for(
     raise TimeoutError(
         f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {told}"
     )
+
+
+def accepts_condition_after_name(method: F) -> F:
+    """Let ``condition=`` follow a class and a name, although the name has taken its position."""
+
+    @wraps(method)
+    async def call(*args: Any, **keywords: Any) -> Any:
+        if len(args) == 3 and isinstance(args[1], type) and "condition" in keywords:
+            args = (*args, keywords.pop("condition"))
+        return await method(*args, **keywords)
+
+    return cast("F", call)
 
 
 async def wait_for_instance(

@@ -26,6 +26,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import Client, Conditions, PodHandle, PodStreaming
+from kube_actors.client.waiting import accepts_condition_after_name
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.assembly import run_cluster
 from kube_actors.cluster.checks import Condition, always, eventually
@@ -275,8 +276,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         self,
         kind: type[T],
         name: str,
-        condition: Literal["delete"],
         /,
+        condition: Literal["delete"],
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
@@ -286,12 +287,13 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         self,
         kind: type[T],
         name: str,
-        condition: Conditions[T] = "",
         /,
+        condition: Conditions[T] = "",
         *,
         timeout_s: Duration | None = 30.0,
         namespace: str | None = None,
     ) -> T: ...
+    @accepts_condition_after_name  # type: ignore[misc]
     @checked
     async def wait_for(
         self,

@@ -8,7 +8,7 @@ import secrets
 import threading
 import time
 from dataclasses import InitVar, dataclass, field, make_dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -19,6 +19,7 @@ import pydantic
 import pytest
 import yaml
 
+import kube_actors
 from kube_actors import Cluster, StatusError
 from kube_actors.api.resource_classes import from_object, to_object
 from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of, custom_resource
@@ -88,6 +89,9 @@ def small_cluster(*controllers):
         (lambda: secrets.token_hex(), None, True),  # noqa: PLW0108
         (lambda: random.random() < 0.5, None, True),
         (Login, None, True),
+        (time.time, None, False),
+        (time.time_ns, None, False),
+        (date.today, None, False),
         (lambda: time.time() // 10**9, None, False),
         (lambda: datetime.now(UTC).year, None, False),
         (lambda: datetime.now(UTC).isoformat(), None, False),
@@ -158,7 +162,7 @@ def test_a_default_that_json_lacks_is_left_out():
     assert (to_object(make(math.inf))["spec"], read_back(make(math.inf)).spec.x) == ({}, math.inf)
 
 
-def test_private_and_computed_fields_come_back_and_only_assigned_values_are_stored(caplog):
+def test_private_and_computed_fields_come_back_and_an_assigned_value_is_logged(caplog):
     @attrs.define
     class Spec:
         _size: int = attrs.field(converter=int)
@@ -172,9 +176,12 @@ def test_private_and_computed_fields_come_back_and_only_assigned_values_are_stor
     instance = holder(Spec)[1](Spec("1", None))
     assert to_object(instance)["spec"]["x"] == {"Size": 1, "twice": None}
     assert read_back(instance) == instance
-    instance.spec.x.total = 7
-    assert read_back(instance) == instance
     assert not caplog.messages
+    instance.spec.x.total = 7
+    assert "total" not in to_object(instance)["spec"]["x"]
+    assert "a field with init=False is not stored" in caplog.text
+    stale = {"metadata": {}, "spec": {"x": {"Size": 1, "total": 7}}}
+    assert from_object(type(instance), stale).spec.x.total == 2
 
 
 def test_pydantic_extras_and_discriminators_come_back_and_private_attributes_are_logged(caplog):
@@ -237,7 +244,7 @@ class Backup:
 
 
 @pytest.mark.anyio
-async def test_apply_clears_the_fields_of_an_instance_and_keeps_those_of_other_managers():
+async def test_apply_clears_the_fields_of_an_instance_and_keeps_those_of_other_managers(caplog):
     async with small_cluster() as cluster:
         client, meta = cluster.client, ObjectMeta("a")
         await client.apply(crd_of(Backup))
@@ -250,10 +257,97 @@ async def test_apply_clears_the_fields_of_an_instance_and_keeps_those_of_other_m
             assert (found.spec, found.metadata.labels) == (Plan(days, None, "ann"), {"theirs": "1"})
         with pytest.raises(StatusError, match='conflict with "other"'):
             await client.apply(Backup(meta, Plan(owner="bob")), force=False)
-        await client.apply(replace(found, spec=Plan(3)))
-        assert (await client.get(Backup, "a")).spec == Plan(3)
+        await client.apply(replace(found, spec=Plan(5)), force=False)
+        assert (await client.get(Backup, "a")).spec == Plan(5, None, "ann")
+        assert "apply did not clear spec.owner: use update" in caplog.text
         with pytest.raises(StatusError, match="has been modified"):
             await client.apply(replace(found, spec=Plan(4)))
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("is_read", [False, True])
+async def test_an_apply_that_drops_the_last_finalizer_ends_the_object(is_read):
+    async with small_cluster() as cluster:
+        client, meta = cluster.client, ObjectMeta("a")
+        await client.apply(crd_of(Backup))
+        await client.create(Backup(replace(meta, finalizers=("example.com/hold",)), Plan()))
+        await client.delete(Backup, "a")
+        if is_read:
+            meta = replace((await client.get(Backup, "a")).metadata, finalizers=())
+        await client.apply(Backup(meta, Plan()))
+        assert await client.items(Backup) == []
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("after", ["GET", "PATCH"])
+async def test_apply_of_a_read_instance_undoes_no_write_between_its_requests(after, monkeypatch):
+    async with small_cluster() as cluster:
+        client = cluster.client
+        await client.apply(crd_of(Backup))
+        found = await client.create(Backup(ObjectMeta("a"), Plan(1, "note")))
+        call = type(client)._call
+
+        async def interrupted(self, request):
+            answer = await call(self, request)
+            if self is client and request.method == after:
+                monkeypatch.undo()
+                await client.patch(Backup, "a", {"spec": {"keepDays": 2}})
+            return answer
+
+        monkeypatch.setattr(type(client), "_call", interrupted)
+        with pytest.raises(StatusError, match="has been modified"):
+            await client.apply(replace(found, spec=Plan(1)))
+        assert (await client.get(Backup, "a")).spec == Plan(2, "note")
+
+
+@pytest.mark.anyio
+async def test_a_manifest_drops_what_an_applied_instance_set():
+    async with small_cluster() as cluster:
+        client, fresh = cluster.client, Backup(ObjectMeta("a"), Plan(note="note"))
+        await client.apply([crd_of(Backup), fresh])
+        await client.apply(replace(await client.get(Backup, "a"), spec=Plan(owner="bob")))
+        await client.apply(to_object(fresh) | {"spec": {"keepDays": 1}})
+        assert (await client.get(Backup, "a")).spec == Plan(1)
+
+
+@pytest.mark.anyio
+async def test_create_and_update_log_an_ignored_status_and_wait_for_takes_a_keyword(caplog):
+    async with small_cluster() as cluster:
+        await cluster.client.apply(crd_of(Backup))
+        found = await cluster.client.create(Backup(ObjectMeta("a"), Plan(), Progress("done")))
+        await cluster.client.update(replace(found, status=Progress("done")))
+        assert [text.split()[2] for text in caplog.messages] == ["create", "update"]
+        for waiter in (cluster, cluster.client):
+            assert await waiter.wait_for(Backup, "a", condition=lambda b: b.spec.keep_days) == found
+
+
+@pytest.mark.anyio
+async def test_valid_values_come_back_and_an_unreadable_value_is_not_created():
+    name = Annotated[str, pydantic.Field(pattern=r"^\w+\s[\d-]$")]
+    cases = [(float, 2.0), (pydantic.Base64Bytes, b"aGk="), (name, "Zoë 1")]
+    async with small_cluster() as cluster:
+        client = cluster.client
+        for hint, value in cases:
+            cls, make = holder(hint, "dataclass" if hint is float else "pydantic")
+            await client.apply(crd_of(cls))
+            assert repr((await client.create(make(value))).spec) == repr(make(value).spec)
+        with pytest.raises(StatusError, match="should match"):
+            await client.patch(cls, "a", {"spec": {"x": "€ 1"}})
+        cls, make = holder(pydantic.Base64Str, "pydantic")
+        await client.apply(crd_of(cls))
+        with pytest.raises(ValueError, match="Base64"):
+            await client.create(make("aGk="))
+        assert not (await client.list_all(cls))["items"]
+
+
+def test_a_clock_under_virtual_time_is_no_constant_default():
+    async def main():
+        for factory in (time.time, time.time_ns, date.today, lambda: int(time.time())):
+            schema = properties(holder(Any, default_factory=factory)[0])["spec"]
+            assert "required" not in schema
+            assert "default" not in schema["properties"]["x"]
+
+    kube_actors.run(main, virtual_time=True)
 
 
 @pytest.mark.anyio

@@ -27,7 +27,7 @@ from kube_actors.api.apply.fields import (
 )
 from kube_actors.api.apply.managers import APPLY, UPDATE, Entry, capped
 from kube_actors.api.apply.merging import merge
-from kube_actors.api.apply.pruning import pruned
+from kube_actors.api.apply.pruning import pruned, with_nulls
 from kube_actors.api.apply.shapes import newborn, shape_of
 from kube_actors.api.apply.versions import Changes, Convert, reset_fields
 from kube_actors.api.causes import Cause, quote
@@ -196,7 +196,7 @@ def after_apply(
     others = [entry for entry in entries if entry is not last]
     if last is not None:
         mine = attrs.evolve(mine, time=last.time)
-        merged = pruned(kind, merged, last, (*others, mine), convert)
+        merged = with_nulls(pruned(kind, merged, last, (*others, mine), convert), applied)
     changes = Changes(kind, live, merged, writer.subresource, convert)
     held, taken = _taken(others, changes)
     if taken and not force:

@@ -46,6 +46,19 @@ def pruned(
     return merged if back is None else back[1]
 
 
+def with_nulls(rest: Object, applied: Object) -> Object:
+    """Put the applied null in place of each map that pruning has emptied, as upstream does."""
+    changed: Object = {}
+    for name, value in applied.items():
+        old = rest.get(name)
+        is_map = isinstance(value, dict) and isinstance(old, dict) and old is not value
+        if value is None and old == {}:
+            changed[name] = None
+        elif is_map and (new := with_nulls(rest[name], value)) is not old:
+            changed[name] = new
+    return rest | changed if changed else rest
+
+
 def _added_back(
     there: tuple[Kind, Object], kept: Object, version: str, held: Fields, convert: Convert
 ) -> Object:
