@@ -67,7 +67,11 @@ async def check_round_trips(client, cls, values):
     assert (found.spec, found.status) == (fourth, second)
     assert await client.items(cls) == await client.list(cls) == [found]
     async with client.watch(cls, resource_version=version) as events:
-        assert (await anext(events)).decode().spec == fourth
+        seen = (await anext(events)).decode()
+        if not seen.metadata.labels:  # The fields have changed their manager, but not their values.
+            assert seen.spec == third
+            seen = (await anext(events)).decode()
+        assert seen.spec == fourth
 
 
 async def test_generated_instances_come_back_equal_and_without_a_warning(caplog):

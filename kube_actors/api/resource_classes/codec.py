@@ -170,10 +170,10 @@ def _decode_pydantic(cls: Any, value: Any, path: str) -> Any:
 
 def _for_pydantic(annotation: Any, value: Any, path: str) -> Any:
     """Use pydantic's field names, drop unknown fields, and decode what it spells otherwise."""
-    hint, _, extras = unwrap(annotation)
+    hint, _, marks = unwrap(annotation)
     if value is None:
         return None
-    for extra in (each for outer in extras for each in getattr(outer, "metadata", [outer])):
+    for extra in (each for outer in marks for each in getattr(outer, "metadata", [outer])):
         if hint is bytes and hasattr(extra, "encoder"):  # Such as Base64Bytes, which decodes.
             return extra.encoder.encode(decode(hint, value, path))
     with suppress(Malformed):  # A validator of the model may still convert the value.
