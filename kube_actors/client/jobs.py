@@ -6,7 +6,6 @@ from functools import partial
 from typing import Final
 
 import anyio
-from attrs import evolve
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError
@@ -17,6 +16,11 @@ from kube_actors.client.waiting import wait_for
 from kube_actors.serialization import Duration, checked, warn_ignored
 
 _REMOVE_S: Final = 5.0
+_LOG_ATTEMPTS: Final = 30
+"""A second apart, so that a kubelet's restart does not cost the log."""
+_ROTATED_BYTES, _LINE_PREFIX_BYTES = 10 << 20, 48
+"""A node rotates a log file at this size, to which each line adds a timestamp and its stream."""
+_TAIL_LINES: Final = 10
 _OWNER_LABEL: Final = "batch.kubernetes.io/controller-uid"
 _DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 _CANNOT_START: Final = ("InvalidImageName", "ErrImageNeverPull", "ImagePullBackOff")
@@ -28,11 +32,11 @@ class JobResult:
     """The outcome of a finished Job.
 
     Attributes:
-        succeeded: Whether the Job is Complete, and its last pod was not cut short by a deletion.
+        succeeded: Whether the Job is Complete, and its last pod shows that it was not cut short.
         exit_code: The exit code of the container that decided the outcome: the first that failed
             in the Job's last pod, or else the main container. None if that pod is gone.
         log: The standard output and standard error of that container.
-        problem: Why the Job failed, and why ``log`` is missing; empty if all went well.
+        problem: Why the Job failed, and why ``log`` is incomplete; empty if all went well.
     """
 
     succeeded: bool
@@ -85,8 +89,7 @@ class Jobs(PodStreaming):
                 await run_shielded(partial(self._remove, job["metadata"]), _REMOVE_S)
         if command and result.log.startswith(f"simulated {image} started"):
             warn_ignored("command", "a simulated node runs no programs; leave out runtime=")
-        # Without its pod, nothing shows that the command ran to its end.
-        return evolve(result, succeeded=result.succeeded and result.exit_code is not None)
+        return result
 
     @checked
     async def wait_for_job(
@@ -99,34 +102,71 @@ class Jobs(PodStreaming):
             StatusError: There is no such Job, or the Job was deleted.
         """
         has_ended = Condition("its end", lambda job: job is None or _ending(job) is not None)
-        job = await wait_for(
-            self._api, f"job/{name}", has_ended, timeout_s=timeout_s, namespace=namespace
-        )
+        try:
+            job = await wait_for(
+                self._api, f"job/{name}", has_ended, timeout_s=timeout_s, namespace=namespace
+            )
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}{await self._progress(name, namespace)}") from None
         if job is None or (ending := _ending(job)) is None:
             raise errors.not_found(BUILTIN.find("jobs"), name)
-        succeeded, metadata = ending["type"] == "Complete", job["metadata"]
+        succeeded = ending["type"] == "Complete"
         problems = [] if succeeded else [ending.get("message") or ending.get("reason") or "failed"]
-        selector = ",".join(map("=".join, job["spec"]["selector"].get("matchLabels", {}).items()))
-        pods = await self._api.list_all("pods", metadata["namespace"], label_selector=selector)
-        pod = _last_pod(pods["items"], metadata["uid"], succeeded)
-        exit_code, log = None, ""
+        pod = _last_pod(await self._pods_of(job), succeeded)
         if pod is None or (container := _deciding_container(pod)) is None:
-            problems.append("no finished container of the Job is left to read a log from")
-        else:
-            ended = container["state"]["terminated"]
-            exit_code = ended["exitCode"]
-            if ended.get("reason") not in (None, "Completed", "Error"):
-                problems.append(": ".join(filter(None, (ended["reason"], ended.get("message")))))
-            if succeeded and _was_cut_short(pod):
-                succeeded = False
-                problems.append("the pod was evicted or deleted, and its program exited with 0")
+            # Kubernetes also completes a Job whose deleted pod exits with 0, halfway through.
+            has_expired = job["spec"].get("ttlSecondsAfterFinished") == 0
+            problems.append(f"the Job is {ending['type']}, but no finished pod shows how it ended")
+            return JobResult(succeeded and has_expired, None, "", "; ".join(problems))
+        ended = container["state"]["terminated"]
+        if ended.get("reason") not in (None, "Completed", "Error"):
+            problems.append(": ".join(filter(None, (ended["reason"], ended.get("message")))))
+        if succeeded and _was_cut_short(pod, job):
+            succeeded = False
+            problems.append("the pod was evicted or deleted, and its program exited with 0")
+        log, gap = await self._whole_log(pod["metadata"], container["name"])
+        problem = "; ".join(filter(None, (*problems, gap)))
+        return JobResult(succeeded, ended["exitCode"], log, problem)
+
+    async def _pods_of(self, job: Object) -> list[Object]:
+        metadata, labels = job["metadata"], job["spec"]["selector"].get("matchLabels", {})
+        selector = ",".join(map("=".join, labels.items()))
+        pods = await self._api.list_all("pods", metadata["namespace"], label_selector=selector)
+        return [pod for pod in pods["items"] if _is_owned(pod, metadata["uid"])]
+
+    async def _whole_log(self, pod: Object, container: str) -> tuple[str, str]:
+        """Return a container's log, and the reason if the log may be incomplete."""
+        attempts = 0
+        while True:
             try:
-                log = await self.logs(
-                    metadata["namespace"], pod["metadata"]["name"], container=container["name"]
-                )
+                log = await self.logs(pod["namespace"], pod["name"], container=container)
+                break
             except StatusError as error:
-                problems.append(f"the log cannot be read: {error}")
-        return JobResult(succeeded, exit_code, log, "; ".join(problems))
+                attempts += 1
+                # A kubelet that has not listed its pods yet answers 404, without details.
+                is_passing = error.code >= 500 or (error.code == 404 and not error.details)
+                if not is_passing or attempts == _LOG_ATTEMPTS:
+                    return "", f"the log cannot be read: {error}"
+            await anyio.sleep(1)
+        is_long = len(log.encode()) + _LINE_PREFIX_BYTES * log.count("\n") >= _ROTATED_BYTES
+        return log, "the log may lack its start: a node keeps only the end" if is_long else ""
+
+    async def _progress(self, name: str, namespace: str | None) -> str:
+        """Describe an unfinished Job by its warnings, and by the last output of its pods."""
+        parts = []
+        with suppress(StatusError, ActorError), anyio.move_on_after(_REMOVE_S):
+            job = await self._api.get("jobs", name, namespace)
+            place, uid = job["metadata"]["namespace"], job["metadata"]["uid"]
+            warnings = f"involvedObject.uid={uid},type=Warning"
+            events = await self._api.list_all("events", place, field_selector=warnings)
+            parts += [f"; {event['message']}" for event in events["items"][-1:]]
+            for pod in await self._pods_of(job):
+                if pod["status"].get("phase") == "Running":
+                    pod_name = pod["metadata"]["name"]
+                    tail = await self.logs(place, pod_name, tail_lines=_TAIL_LINES)
+                    parts.append(f"; the log of the running pod {pod_name} ends with {tail!r}")
+                    break
+        return "".join(parts)
 
     async def _wait_unless_stuck(self, job: Object, timeout_s: Duration | None) -> JobResult:
         """Wait for a Job's result, but raise StatusError as soon as its image proves missing."""
@@ -181,8 +221,14 @@ def _escaped(text: object) -> str:
     return str(text).replace("$", "$$")
 
 
-def _was_cut_short(pod: Object) -> bool:
-    return "deletionTimestamp" in pod["metadata"] or has_condition(pod, "DisruptionTarget")
+def _was_cut_short(pod: Object, job: Object) -> bool:
+    is_deleted_alone = "deletionTimestamp" in pod["metadata"].keys() - job["metadata"].keys()
+    has_expired = job["spec"].get("ttlSecondsAfterFinished") == 0
+    return (is_deleted_alone and not has_expired) or has_condition(pod, "DisruptionTarget")
+
+
+def _is_owned(pod: Object, job_uid: str) -> bool:
+    return any(owner["uid"] == job_uid for owner in pod["metadata"].get("ownerReferences", ()))
 
 
 def _ending(job: Object) -> Object | None:
@@ -197,15 +243,10 @@ def _lacks_image(pod: Object) -> bool:
     return any(each["state"].get("waiting", {}).get("reason") in _CANNOT_START for each in statuses)
 
 
-def _last_pod(pods: Sequence[Object], job_uid: str, succeeded: bool) -> Object | None:
+def _last_pod(pods: Sequence[Object], succeeded: bool) -> Object | None:
     """Return the newest of a Job's pods that ended as the Job did."""
     phase = "Succeeded" if succeeded else "Failed"
-    alike = [
-        pod
-        for pod in pods
-        if pod["status"].get("phase") == phase
-        and any(owner["uid"] == job_uid for owner in pod["metadata"].get("ownerReferences", ()))
-    ]
+    alike = [pod for pod in pods if pod["status"].get("phase") == phase]
     return max(alike, key=lambda pod: pod["metadata"]["creationTimestamp"], default=None)
 
 

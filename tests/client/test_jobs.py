@@ -139,3 +139,47 @@ async def test_a_job_without_a_pod_says_why_it_has_no_exit_code():
         result = await cluster.client.wait_for_job("j")
     assert (result.succeeded, result.exit_code) == (False, None)
     assert "deadline" in result.problem
+
+
+async def test_a_complete_job_whose_pod_was_deleted_halfway_has_not_succeeded():
+    policy = {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
+    async with cluster_of() as cluster:
+        await cluster.client.apply(
+            job({"containers": containers("obedient")}, podFailurePolicy=policy)
+        )
+        pod = await cluster.wait_for("pods", "Running")
+        await cluster.client.delete("pods", pod["metadata"]["name"])
+        await anyio.sleep(10)
+        result = await cluster.client.wait_for_job("j")
+    assert (result.succeeded, result.exit_code) == (False, None)
+    assert "Complete" in result.problem
+
+
+async def test_the_log_is_read_after_a_short_outage_of_the_kubelet():
+    async with cluster_of() as cluster:
+        await cluster.client.apply(job({"containers": containers("fine")}))
+        await cluster.wait_for("job/j", "Complete")
+        cluster.faults.kill("kubelet/node-1", for_s=3)
+        result = await cluster.client.wait_for_job("j")
+    assert ("fine started" in result.log, result.problem) == (True, "")
+
+
+async def test_a_timeout_shows_the_log_or_why_no_pod_was_created():
+    quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {pods: '0'}}}"
+    async with cluster_of() as cluster:
+        with pytest.raises(TimeoutError, match="ends with 'simulated slow started"):
+            await cluster.client.run_job("slow", timeout_s=10)
+        await cluster.client.apply(quota)
+        await anyio.sleep(1)
+        with pytest.raises(TimeoutError, match="exceeded quota"):
+            await cluster.client.run_job("slow", timeout_s=10)
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+async def test_a_log_that_the_node_has_rotated_says_so():
+    script = "print(*range(600_000), sep=chr(10))"
+    async with Cluster(masters=1, nodes=1) as cluster:
+        result = await cluster.client.run_job("any", ["python", "-c", script], timeout_s=120)
+    assert result.log.endswith("599999\n")
+    assert "may lack its start" in result.problem
