@@ -103,7 +103,11 @@ class Kubelet:
             config, self._client, actor.clock, self._troubles, self._node_seen
         )
         self._view: Informer[Record] = Informer(
-            self._client, "pods", field_selector=f"spec.nodeName={config.node_name}"
+            self._client,
+            "pods",
+            field_selector=f"spec.nodeName={config.node_name}",
+            # A master on an empty directory has no pods, which must not end those that run here.
+            may_go_back=self._reporter.is_known,
         )
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)

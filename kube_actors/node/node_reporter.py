@@ -112,6 +112,14 @@ class NodeReporter:
         self.due_at = slot_after(self._clock.now(), config.lease_renew_s, config.node_name)
         return True
 
+    async def is_known(self) -> bool:
+        """Check whether the store has this node's Node; False if no API server answers."""
+        try:
+            await self._client.get("nodes", self._config.node_name)
+        except (StatusError, ActorError):
+            return False
+        return True
+
     def note_revision(self, revision: int) -> None:
         """Detect a store restore that removed the Node, so that the Node is registered again.
 
@@ -139,7 +147,7 @@ class NodeReporter:
     def _warn_of_missing_node(self) -> None:
         if not self._is_missing:
             self._is_missing = True
-            why = "it was deleted, or the masters have another store; restart the node to rejoin"
+            why = "the Node was deleted, or the store is another; if this lasts, restart the node"
             who = f"kubelet/{self._config.node_name}"
             log_event(logger, logging.WARNING, who, "node-not-found", why=why)
 

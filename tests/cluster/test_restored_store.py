@@ -1,5 +1,7 @@
 """Nodes and clients that outlive a restore of the masters follow the restored history."""
 
+from unittest.mock import AsyncMock
+
 import anyio
 import attrs
 import pytest
@@ -96,6 +98,27 @@ async def test_a_node_and_an_informer_list_again_after_each_restore(disks, maste
         tasks.cancel_scope.cancel()
 
 
+async def test_a_master_on_an_empty_disk_ends_no_pod(disks):
+    async def restart_on(disk):
+        with cluster.faults.kill("master/1"):
+            await anyio.sleep(1)
+            disks[1] = disk
+        await anyio.sleep(60)
+
+    options = {"runtime": "simulated", "listen": None, "seed": 1, "controllers": only()}
+    async with Cluster(1, 1, **options) as cluster:
+        await write(cluster.client, 200)
+        await run_pod(cluster.client, "kept")
+        runtime, own_disk = cluster.faults.machines["node/node-1"].runtime, disks[1]
+        before = list(runtime.sandboxes())
+        await restart_on(MemoryDisk())
+        assert await cluster.client.items("pods") == []
+        assert list(runtime.sandboxes()) == before
+        await restart_on(own_disk)
+        assert list(runtime.sandboxes()) == before
+        await run_pod(cluster.client, "new")
+
+
 async def test_a_node_that_cannot_list_its_pods_again_does_not_renew_its_lease(disks, monkeypatch):
     options = {"runtime": "simulated", "listen": None, "seed": 1, "controllers": only()}
     async with Cluster(1, 1, **options) as cluster:
@@ -107,7 +130,7 @@ async def test_a_node_that_cannot_list_its_pods_again_does_not_renew_its_lease(d
         await anyio.sleep(15)
         snapshot, before = await cluster.snapshot(), await renewed_at()
         with monkeypatch.context() as patch:
-            patch.setattr(Informer, "_needs_relist", lambda *_: False)
+            patch.setattr(Informer, "_needs_relist", AsyncMock(return_value=False))
             await restore(cluster, disks, snapshot, 1)
             await anyio.sleep(30)
             assert await renewed_at() == before

@@ -144,6 +144,9 @@ def test_pods_and_status_are_right_after_every_procedure(make_layout, last_relea
             procedure(layout, workloads)
             workloads.start_pods(name)
             insist(workloads.check)
+        if isinstance(layout, SeparateProcesses):
+            workloads.write("DELETE", "/api/v1/nodes/n1")
+            layout.await_health("node/n1 not Ready")
     finally:
         layout.close()
         for name, process in layout.processes.items():

@@ -7,7 +7,7 @@ the result of ``project``, never the decoded object.
 """
 
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Generic, TypeVar, cast
 from zlib import crc32
@@ -104,6 +104,7 @@ class Informer(Generic[T]):
             updates of objects that have none of them, before or after; such objects may be missing
             from the cache, or outdated. Lists are complete, so that no skipped object looks
             deleted, and handlers hear of every deletion.
+        may_go_back: Asked before the informer follows a store whose revision went backwards.
     """
 
     def __init__(
@@ -118,7 +119,9 @@ class Informer(Generic[T]):
         indexes: Mapping[str, Callable[[T], Iterable[str]]] | None = None,
         keep_stored: bool = False,
         with_fields: Sequence[str] = (),
+        may_go_back: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
+        self._may_go_back = may_go_back
         self._client = client
         self._kind = kind
         self._project = project
@@ -219,7 +222,7 @@ class Informer(Generic[T]):
                 continue
             except (StatusError, ActorError) as error:
                 self._failures += 1
-                if isinstance(error, StatusError) and self._needs_relist(error):
+                if isinstance(error, StatusError) and await self._needs_relist(error):
                     self._revision = 0
                 # Another server is tried at once; when the first comes round again it is time
                 # to wait.
@@ -230,10 +233,11 @@ class Informer(Generic[T]):
             if not moved or self._failures % len(self._client.transport.apiservers) == 0:
                 await anyio.sleep(delay_s)
 
-    def _needs_relist(self, error: StatusError) -> bool:
+    async def _needs_relist(self, error: StatusError) -> bool:
         if any(cause.type == "ResourceVersionTooLarge" for cause in error.causes):
             # One of several servers may lag; the only one has had its store restored.
-            return len(self._client.transport.apiservers) == 1
+            is_alone = len(self._client.transport.apiservers) == 1
+            return is_alone and (self._may_go_back is None or await self._may_go_back())
         return error.code == 410 or error.code in _UNWATCHABLE
 
     async def _watch_once(self, backoff: Backoff, parking: WaitQueue | None) -> None:

@@ -26,7 +26,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import HostClock
 from kube_actors.actor.tcp import listen_tcp
-from kube_actors.admin_api import REQUESTS, ClusterStatus, MasterState, Nothing
+from kube_actors.admin_api import REQUESTS, ClusterStatus, MasterState, NodeState, Nothing
 from kube_actors.api import with_port
 from kube_actors.apiserver import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
@@ -196,6 +196,9 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             node = nodes.get(entry.name)
             if node and not node.up and has_own_kubelet(entry.decode()):
                 nodes[entry.name] = attrs.evolve(node, disconnected=True)
+        for name in set(self.network.connected) - nodes.keys():
+            if self._knows_node(name):
+                nodes[name] = NodeState(False, True, False, "it is connected, but has no Node")
         if self._restore.revision:
             nodes = with_outdated_nodes(nodes, self._faults, self._restore.revision)
         return ClusterStatus(
