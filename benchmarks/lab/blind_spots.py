@@ -1,8 +1,9 @@
 """Which generated changes of correct protocols ``lab run`` and ``lab explore`` find by default.
 
-A change is wrong if either search fails on it. Each search runs in a process of its own, for up to
-a minute, so the whole sample takes about three hours of CPU time. ``--results`` keeps the verdicts
-in a file, from which a later call goes on.
+A change is wrong if either search fails on it. ``lab explore`` runs only on the changes that ``lab
+run`` passes, unless ``--search`` names it. The protocols take turns until ``--wrong`` changes are
+wrong. Each search runs in a process of its own, for up to a minute, so that takes more than an hour
+of CPU time. ``--results`` keeps the verdicts in a file, from which a later call goes on.
 """
 
 import argparse
@@ -14,18 +15,20 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from itertools import zip_longest
 from pathlib import Path
 
 from benchmarks.harness.report import Row, median, publish
-from benchmarks.lab.generated import PROTOCOLS, changes
+from benchmarks.lab.generated import PROTOCOLS, fresh_sample, tuning_sample
 
 ROOT = Path(__file__).parents[2]
 SEARCHES = {"run": ["run", "--jobs=1"], "explore": ["explore", "--trace=trace.json"]}
+SAMPLES = {"fresh": fresh_sample, "tuning": tuning_sample}
 SOURCE = """
 import sys
 sys.path.insert(0, {root!r})
-from benchmarks.lab.generated import changes
-Changed = changes({protocol!r})[{name!r}]()
+from benchmarks.lab.generated import change
+Changed = change({protocol!r}, {name!r})
 """
 FINDING = re.compile(
     r"violates [\w-]+|[\w-]+ is violated|(seeds, but|failed:) no .*|no pass: no request"
@@ -73,7 +76,8 @@ def rows(verdicts: dict[tuple[str, str, str], tuple[str, float]]) -> list[Row]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--search", action="append", choices=SEARCHES, dest="searches")
-    parser.add_argument("--each", type=int, default=36, help="the changes of each protocol")
+    parser.add_argument("--sample", choices=SAMPLES, default="fresh")
+    parser.add_argument("--wrong", type=int, default=60, help="stop after so many wrong changes")
     parser.add_argument("--only", default="", help="a regular expression for 'protocol: change'")
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--results", type=Path)
@@ -81,29 +85,33 @@ def main() -> None:
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
     if options.smoke:
-        options.only = "abd: does not restore versions"
+        options.sample, options.only = "tuning", "abd: does not restore versions"
     verdicts: dict[tuple[str, str, str], tuple[str, float]] = {}
     if options.results and options.results.exists():
         lines = map(json.loads, options.results.read_text(encoding="utf-8").splitlines())
         verdicts = {tuple(key): tuple(verdict) for key, verdict in lines}
-    sample = [(each, name) for each in PROTOCOLS for name in [*changes(each)][: options.each]]
-    keys = [
-        (command, *change)
-        for command in options.searches or SEARCHES
-        for change in sample
-        if re.search(options.only, ": ".join(change)) and (command, *change) not in verdicts
-    ]
+    names = [[(each, name) for name in SAMPLES[options.sample](each)] for each in PROTOCOLS]
+    sample = [change for turn in zip_longest(*names) for change in turn if change]
 
-    def measure(key: tuple[str, str, str]) -> None:
-        verdicts[key] = finding, took_s = search(*key)
-        print(f"{': '.join(key)}: {finding or 'passed'} after {took_s:.1f} s", file=sys.stderr)
-        if options.results:
-            with options.results.open("a", encoding="utf-8") as file:
-                file.write(json.dumps([key, verdicts[key]]) + "\n")
+    def measure(command: str, protocol: str, name: str) -> str:
+        if (key := (command, protocol, name)) not in verdicts:
+            verdicts[key] = finding, took_s = search(*key)
+            print(f"{': '.join(key)}: {finding or 'passed'} after {took_s:.1f} s", file=sys.stderr)
+            if options.results:
+                with options.results.open("a", encoding="utf-8") as file:
+                    file.write(json.dumps([key, verdicts[key]]) + "\n")
+        return verdicts[key][0]
+
+    def judge(change: tuple[str, str]) -> None:
+        wrong = {key[1:] for key, (finding, _) in verdicts.copy().items() if finding}
+        if len(wrong) < options.wrong and re.search(options.only, ": ".join(change)):
+            for command in options.searches or SEARCHES:
+                if measure(command, *change) and not options.searches:
+                    break
 
     with ThreadPoolExecutor(options.jobs) as pool:
-        list(pool.map(measure, keys))
-    workload = f"up to {options.each} changes of each of {len(PROTOCOLS)} protocols"
+        list(pool.map(judge, sample))
+    workload = f"the {options.sample} sample of changes of {len(PROTOCOLS)} protocols"
     publish("lab_blind_spots", workload, rows(verdicts), as_json=options.json)
 
 

@@ -6,6 +6,14 @@ A protocol is a ``Node`` subclass. The lab searches it for bugs, and the store c
 
 from kube_actors.consensus.data_types import TRANSITIONS
 from kube_actors.consensus.driver import NodeDriver
+from kube_actors.consensus.environment import (
+    is_local,
+    is_lost_in_crash,
+    message_fates,
+    split_at_crash,
+    surviving_counts,
+    update_timers,
+)
 from kube_actors.consensus.interface import Effects, Handlers, Status
 from kube_actors.consensus.loader import (
     SHIPPED,
@@ -40,8 +48,14 @@ __all__ = [
     "check_effects",
     "describe_error",
     "find_order",
+    "is_local",
+    "is_lost_in_crash",
     "load_from_file",
     "USER_ERRORS",
     "load_protocol",
     "locate",
+    "message_fates",
+    "split_at_crash",
+    "surviving_counts",
+    "update_timers",
 ]

@@ -10,6 +10,7 @@ import anyio
 
 from kube_actors.actor import Actor
 from kube_actors.actor.loop import Timer, running_library
+from kube_actors.consensus.environment import is_local, update_timers
 from kube_actors.consensus.interface import Effects
 from kube_actors.consensus.loader import describe_error
 from kube_actors.consensus.node import Node
@@ -61,24 +62,22 @@ class NodeDriver(ABC):
 
     def handle(self, handler: Callable[..., None], *arguments: object) -> None:
         """Run a handler, and carry out its effects. No other handler runs meanwhile."""
-        node, clock = self.node, self.actor.clock
-        out = Effects(self.actor.random, now_s=clock.now())
+        node = self.node
+        out = Effects(self.actor.random, now_s=self.actor.clock.now())
         try:
             self.call(handler, out, *arguments)
         except SystemExit as error:  # It crashes this node, and not the program around it.
             raise RuntimeError(describe_error(error)) from error
         check_effects(handler, out, node.nodes)
         for target, message in out.sends:
-            if target == node.id:
+            if is_local(node.id, target):
                 self._queue(partial(self.handle, node.on_message, target, message))
             else:
                 self.send(target, message)
-        for name, after_s in out.timers.items():
-            if timer := self._timers.pop(name, None):
-                timer.cancel()
-            if after_s is not None:
-                expire = partial(self._queue, partial(self._expire, name))
-                self._timers[name] = self.actor.runtime.timers.after(after_s / clock.rate, expire)
+        for name in out.timers:
+            if replaced := self._timers.get(name):
+                replaced.cancel()
+        update_timers(self._timers, out.timers, self._start_timer)
         for record, token in out.writes:
             self._unsynced.append((self.encode_record(record), token))
             self._has_writes.wake()
@@ -109,6 +108,10 @@ class NodeDriver(ABC):
             for _, token in batch:
                 self.handle(self.node.on_durable, token)
             self.flush()
+
+    def _start_timer(self, name: str, after_s: float) -> Timer:
+        expire = partial(self._queue, partial(self._expire, name))
+        return self.actor.runtime.timers.after(after_s / self.actor.clock.rate, expire)
 
     def _queue(self, event: Callable[[], None]) -> None:
         self._events.append(event)

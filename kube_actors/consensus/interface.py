@@ -56,7 +56,10 @@ class Effects:
     now_s: float = 0.0
 
     def send(self, target: int, message: object) -> None:
-        """Send an immutable message to a node, which may be the sender."""
+        """Send an immutable message to a node.
+
+        A message to the sender itself arrives exactly once and in order, unless the node crashes.
+        """
         self.sends.append((target, message))
 
     def set_timer(self, name: str, after_s: float | None) -> None:

@@ -352,6 +352,12 @@ class Postpone(LinkFault):
     )
 
 
+@_register("disk-hold", "lab")
+@frozen
+class DiskHold(TargetedFault):
+    """Let no sync of a node finish until healed; a crash meanwhile loses the waiting writes."""
+
+
 @_register("setup", "lab", lasting=False)
 @frozen(kw_only=True)
 class RunSetup(Fault):

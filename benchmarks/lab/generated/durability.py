@@ -1,16 +1,14 @@
 """Changes what any protocol writes, when it trusts a write, and what it restores after a crash."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial, reduce
-from random import Random
 from typing import Any
 
-from kube_actors.lab import Effects, LabError, Node, Setup, load_protocol, random_schedule, simulate
-from kube_actors.lab.untimed import freeze
+from benchmarks.lab.generated.attributes import differences, started
+from kube_actors.lab import Effects, Node, Setup, load_protocol, random_schedule, simulate
 from kube_actors.simulation.protocol import message_kind
 
 _MARK = "changed"
-_DEPTH = 3
 
 
 def changed_durability(node: type[Node]) -> dict[str, Callable[[], type[Node]]]:
@@ -24,7 +22,7 @@ def changed_durability(node: type[Node]) -> dict[str, Callable[[], type[Node]]]:
     class Watched(_with_hook(node, note_write)):
         def on_start(self, out: Effects, records: Sequence[Any]) -> None:
             super().on_start(out, records)
-            paths.update(_differences(_started(node, self, records), _started(node, self, ())))
+            paths.update(differences(started(node, self, records), started(node, self, ())))
 
     protocol, setup = load_protocol(Watched), Setup(duration_s=2, clients=2)
     for seed in range(3):
@@ -89,7 +87,7 @@ def _forgets(node: Any, path: tuple[str, ...]) -> Any:
     class Changed(node):
         def on_start(self, out: Effects, records: Sequence[Any]) -> None:
             super().on_start(out, records)
-            initial = reduce(getattr, path, _started(node, self, ()))
+            initial = reduce(getattr, path, started(node, self, ()))
             setattr(reduce(getattr, path[:-1], self), path[-1], initial)
 
     return Changed
@@ -101,23 +99,3 @@ def _skips_last(node: Any) -> Any:
             super().on_start(out, records[:-1])
 
     return Changed
-
-
-def _started(node: type[Node], like: Node, records: Sequence[Any]) -> Node:
-    started = node(like.id, like.nodes, like.options)
-    started.on_start(Effects(Random(0)), records)
-    return started
-
-
-def _differences(one: Any, other: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """Yield the paths of the attributes in which two objects differ."""
-    names = getattr(one, "__dict__", None) or getattr(one, "__slots__", ())
-    if names and len(path) < _DEPTH:
-        for name in names:
-            yield from _differences(getattr(one, name), getattr(other, name), (*path, name))
-        return
-    try:
-        if freeze(one) != freeze(other):
-            yield path
-    except LabError:  # A source of random numbers.
-        return

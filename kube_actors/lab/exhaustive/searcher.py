@@ -351,5 +351,9 @@ def _take_step(stepper: Stepper, space: Space, action: str, number: int) -> None
         request = arguments[0]
         values = {"read": (), "write": (request.value,), "cas": (request.expected, request.value)}
         stepper.step(str(Step(request.function, (node, *values[request.function]))))
+    elif kind == "restart":
+        if any(arguments):
+            stepper.step(str(Step("power-loss", (node, *arguments))))
+        stepper.restart(node)
     else:
         stepper.step(str(Step("timeout" if kind == "timer" else kind, (node, *arguments))))

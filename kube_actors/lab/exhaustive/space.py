@@ -12,7 +12,15 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
-from kube_actors.consensus import LabError, Request, Status
+from kube_actors.consensus import (
+    LabError,
+    Request,
+    Status,
+    is_local,
+    is_lost_in_crash,
+    message_fates,
+    surviving_counts,
+)
 from kube_actors.lab.exhaustive.transitions import Numbering, Transition, Transitions
 from kube_actors.lab.models import Model
 from kube_actors.lab.untimed import (
@@ -30,9 +38,15 @@ State = tuple[int, ...]
 Label = tuple[str, int]
 """``deliver``, ``duplicate``, ``drop`` or ``local``, and the index of an input."""
 Move = tuple[int, tuple[tuple[int, int], ...], int]
-"""A node's next state, the slot and the input of each message sent, and the number of an event."""
+"""A node's next state, the slot and the input of each message sent, and the number of an event.
+
+A restart begins with the input ``_CRASH``, which takes the lost messages out of the node's inbox.
+"""
+_Head = tuple[int, int, tuple[str, ...]]
+"""A message that may arrive next, the inbox that it leaves behind, and its possible fates."""
 
 _BOUND_OF: Final = {"timer": "timeouts", "request": "requests", "restart": "crashes"}
+_CRASH: Final = -1
 _UNKNOWN: Final[Move] = (-1, (), 0)
 
 
@@ -100,7 +114,7 @@ class _Inbox:
         self.node = node
         self.messages = messages
         self.added: dict[int, int] = {}
-        self.heads: list[tuple[int, int]] | None = None
+        self.heads: list[_Head] | None = None
 
 
 class Space(Model):
@@ -163,17 +177,17 @@ class Space(Model):
             process = state[node]
             inbox = inboxes[state[nodes + node]]
             moves = all_moves.get(process) or all_moves.setdefault(process, {})
-            for input_id, next_inbox in inbox.heads or self._heads(inbox):
+            for input_id, next_inbox, fates in inbox.heads or self._heads(inbox):
                 if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
                     move = self._move(process, input_id)
                 if move is not None:
                     successor = list(state)
                     successor[nodes + node] = next_inbox
                     yield ("deliver", input_id), self._successor(successor, node, move)
-                    if remaining.duplicates:
+                    if remaining.duplicates and "duplicate" in fates:
                         successor = self._spend(state, "duplicates")
                         yield ("duplicate", input_id), self._successor(successor, node, move)
-                if remaining.losses:
+                if remaining.losses and "drop" in fates:
                     successor = self._spend(state, "losses")
                     successor[nodes + node] = next_inbox
                     yield ("drop", input_id), tuple(successor)
@@ -183,7 +197,7 @@ class Space(Model):
             for input_id in local:
                 if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
                     move = self._move(process, input_id)
-                if move is not None:
+                if move is not None and not self._is_idle_restart(state, node, move):
                     yield ("local", input_id), self._successor(list(state), node, move)
 
     def labels(self, state: State) -> list[Label]:
@@ -193,8 +207,8 @@ class Space(Model):
         remaining = context.remaining
         counts = {"deliver": 1, "duplicate": remaining.duplicates, "drop": remaining.losses}
         for node in range(1, self.nodes + 1):
-            for input_id, _ in self._heads(self.inboxes.values[state[self.nodes + node]]):
-                labels += [(action, input_id) for action, count in counts.items() if count]
+            for input_id, _, fates in self._heads(self.inboxes.values[state[self.nodes + node]]):
+                labels += [(fate, input_id) for fate in counts if counts[fate] and fate in fates]
             local = self._local_inputs(state[node], remaining.timeouts > 0, remaining.crashes > 0)
             requests = self._requests(context)[node] if remaining.requests else []
             labels += [("local", input_id) for input_id in local + requests]
@@ -208,13 +222,16 @@ class Space(Model):
         successor = self._spend(state, bound) if bound else list(state)
         slot = self.nodes + node
         if action in ("deliver", "drop"):
-            successor[slot] = dict(self._heads(self.inboxes.values[state[slot]]))[input_id]
+            heads = self._heads(self.inboxes.values[state[slot]])
+            successor[slot] = next(rest for head, rest, _ in heads if head == input_id)
         if action == "drop":
             return tuple(successor)
         moves = self._moves.setdefault(state[node], {})
         if (move := moves.get(input_id, _UNKNOWN)) is _UNKNOWN:
             move = self._move(state[node], input_id)
-        return None if move is None else self._successor(successor, node, move)
+        if move is None or self._is_idle_restart(state, node, move):
+            return None
+        return self._successor(successor, node, move)
 
     def without_faults(self) -> "Space":
         """Return a space with unlimited timeouts, and no faults, requests or safety checks."""
@@ -251,7 +268,7 @@ class Space(Model):
 
     def inbox(self, node: int, messages: Sequence[int]) -> int:
         """Return the table index of a node's inbox holding ``messages``, given in send order."""
-        ordered = tuple(sorted(messages, key=self._source if self.bounds.ordered else None))
+        ordered = tuple(sorted(messages, key=self._queue_of))
         return self.inboxes.number((node, ordered), _Inbox(node, ordered))
 
     def request_completes(self, state: State) -> bool:
@@ -264,12 +281,39 @@ class Space(Model):
         for slot, input_id in sends:
             inbox = self.inboxes.values[state[slot]]
             if (number := inbox.added.get(input_id)) is None:
-                number = inbox.added[input_id] = self.inbox(inbox.node, (*inbox.messages, input_id))
+                number = self._add(inbox, input_id)
             state[slot] = number
         if event:
             number = self._contexts.values[state[0]].after.get(event)
             state[0] = self._observe(state[0], event) if number is None else number
         return tuple(state)
+
+    def _add(self, inbox: _Inbox, input_id: int) -> int:
+        """Compute and cache the inbox after a further message, or after ``_CRASH``."""
+        node = inbox.node
+        if input_id == _CRASH:
+            messages = [
+                message
+                for message in inbox.messages
+                if not is_lost_in_crash(node, self._source(message), node)
+            ]
+        else:
+            messages = [*inbox.messages, input_id]
+        inbox.added[input_id] = number = self.inbox(node, messages)
+        return number
+
+    def _is_idle_restart(self, state: State, node: int, move: Move) -> bool:
+        """Return True for a restart that changes nothing: the node, its output or its inbox."""
+        process, sends, event_id = move
+        slot = self.nodes + node
+        if process != state[node] or sends != ((slot, _CRASH),):
+            return False
+        output = self._events.values[event_id].output
+        if output and (output.replies or output.rejections):
+            return False
+        inbox = self.inboxes.values[state[slot]]
+        after_crash = inbox.added.get(_CRASH)
+        return state[slot] == (self._add(inbox, _CRASH) if after_crash is None else after_crash)
 
     def _spend(self, state: State, bound: str) -> list[int]:
         """Return a copy of a state in which one unit of a bound is used up."""
@@ -302,32 +346,43 @@ class Space(Model):
         source: int = message_input[1]
         return source
 
-    def _heads(self, inbox: _Inbox) -> list[tuple[int, int]]:
-        """List the messages that may arrive next, each with the inbox that it leaves behind."""
+    def _is_in_order(self, input_id: int) -> bool:
+        """Return True if a message cannot overtake the earlier messages of its link."""
+        target, (_, source, _) = self.transitions.inputs.values[input_id]
+        return self.bounds.ordered or is_local(source, target)
+
+    def _queue_of(self, input_id: int) -> tuple[int, int]:
+        """Return a key that is equal for the messages of an inbox that arrive in the order sent."""
+        return (self._source(input_id), 0) if self._is_in_order(input_id) else (0, input_id)
+
+    def _heads(self, inbox: _Inbox) -> list[_Head]:
+        """List the messages that may arrive next."""
         if inbox.heads is None:
-            firsts: dict[int, int] = {}
-            messages = inbox.messages
+            firsts: dict[tuple[int, int], int] = {}
+            node, messages = inbox.node, inbox.messages
             for index, input_id in enumerate(messages):
-                firsts.setdefault(
-                    self._source(input_id) if self.bounds.ordered else input_id, index
-                )
+                firsts.setdefault(self._queue_of(input_id), index)
             inbox.heads = [
-                (messages[index], self.inbox(inbox.node, messages[:index] + messages[index + 1 :]))
+                (
+                    messages[index],
+                    self.inbox(node, messages[:index] + messages[index + 1 :]),
+                    message_fates(self._source(messages[index]), node, is_oldest=True),
+                )
                 for index in firsts.values()
             ]
         return inbox.heads
 
     def _local_inputs(self, process_id: int, timers: bool, crashes: bool) -> list[int]:
-        """List the IDs of a node's own inputs: a sync and, if allowed, timeouts and a restart."""
+        """List the IDs of a node's own inputs: a sync and, if allowed, timeouts and restarts."""
         if (inputs := self._local_cache.get((process_id, timers, crashes))) is None:
             process = self.transitions.processes.values[process_id]
-            local: list[tuple[str, ...]] = []
+            local: list[Input] = []
             if process.writes:
                 local.append(("sync",))
             if timers:
                 local += [("timer", name) for name in process.timers]
             if crashes:
-                local.append(("restart",))
+                local += [("restart", kept) for kept in surviving_counts(len(process.writes))]
             inputs = [self.transitions.input(process.id, *node_input) for node_input in local]
             self._local_cache[process_id, timers, crashes] = inputs
         return inputs
@@ -368,10 +423,14 @@ class Space(Model):
         )
         is_idle = is_same and not (transition.sends or output.replies or rejects_others)
         move = None
-        is_needed = not is_idle or (self.bounds.ordered and node_input[0] == "message")
+        is_restart = node_input[0] == "restart"
+        unblocks_link = node_input[0] == "message" and self._is_in_order(input_id)
+        is_needed = not is_idle or is_restart or unblocks_link
         if is_needed and (self.bounds.terms is None or output.status.term <= self.bounds.terms):
             event = _Event(_BOUND_OF.get(node_input[0], ""), node, request)
-            move = self._compile(event, transition, not is_same)
+            next_process, sends, event_id = self._compile(event, transition, not is_same)
+            crash = ((self.nodes + node, _CRASH),) if is_restart else ()
+            move = next_process, crash + sends, event_id
         self._moves[process][input_id] = move
         return move
 

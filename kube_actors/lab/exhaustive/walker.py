@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from attrs import evolve
 
-from kube_actors.consensus import Request
+from kube_actors.consensus import Request, is_lost_in_crash, message_fates, surviving_counts
 from kube_actors.lab.exhaustive.space import Bounds
 from kube_actors.lab.untimed import (
     Driver,
@@ -30,6 +30,7 @@ _Step = tuple[str, int, Input]
 Apply = Callable[[Process, Input], tuple[Process, Output]]
 
 _RARE: Final = 1e-6
+_FATES: Final = {"duplicates": "duplicate", "losses": "drop"}
 _RATES: Final = {
     # The weights of the events.
     "requests": (1.0,),
@@ -45,6 +46,8 @@ _RATES: Final = {
     # The chance that the cut moves with an event, and that a node then crashes.
     "cut": (0.25, 0.5),
     "crash": (0.0, 0.4, 0.8),
+    # The chance that a crash may keep unfinished writes.
+    "power loss": (0.0, 0.0, 0.5),
     # The chance that one node is on both sides of a cut.
     "bridge": (0.0, 0.0, 0.5),
 }
@@ -57,6 +60,11 @@ class Message(NamedTuple):
     serial: int
     target: int
     input: Input
+
+    @property
+    def link(self) -> tuple[int, int]:
+        """The source and the target."""
+        return self.input[1], self.target
 
 
 class Walk:
@@ -149,20 +157,19 @@ class Walk:
         """Draw an event that the bounds still allow. A crash hits unfinished writes if it can."""
         random, ids = self._random, self._driver.ids
         waiters = [process for process in self.processes if process.timers]
-        has_messages = bool(self._prompt or self._late)
         possible = {
             "requests": self._left("requests") and self._has_idle_client(),
             "timeouts": waiters and self._left("timeouts"),
             "late": self._late,
-            "losses": has_messages and self._left("losses"),
-            "duplicates": has_messages and self._left("duplicates"),
+            "losses": self._left("losses") and self._candidates("losses"),
+            "duplicates": self._left("duplicates") and self._candidates("duplicates"),
         }
         kinds = [kind for kind, is_possible in possible.items() if is_possible]
         if self._happens("cut") or not kinds:
             self._cut = self._draw_cut()
             if self._left("crashes") and (self._happens("crash") or not kinds):
                 self._spent["crashes"] += 1
-                return "local", random.choice(writers or ids), ("restart",)
+                return self._crash(random.choice(writers or ids))
         if not kinds:
             return None
         (kind,) = random.choices(kinds, [self._rates[kind] for kind in kinds])
@@ -175,18 +182,33 @@ class Walk:
         return self._take_message(kind)
 
     def _take_message(self, kind: str) -> _Step:
-        pool = self._late if kind == "late" else self._prompt or self._late
+        """Draw the message of a step, and take it out of the network unless it is duplicated."""
+        candidates = self._candidates(kind)
         # Of the late messages, the recent ones are the most likely to have an effect.
-        position = self._random.random() ** (1 if pool is self._prompt else 0.3)
-        message = pool[min(int(position * len(pool)), len(pool) - 1)]
-        if self._bounds.ordered:
-            link = message.target, message.input[1]
-            message = next(each for each in self.messages if (each.target, each.input[1]) == link)
-            pool = self._prompt if message in self._prompt else self._late
+        position = self._random.random() ** (1 if candidates[0] in self._prompt else 0.3)
+        message = candidates[min(int(position * len(candidates)), len(candidates) - 1)]
+        if self._bounds.ordered or not message_fates(*message.link, is_oldest=False):
+            message = next(each for each in self.messages if each.link == message.link)
         if kind != "duplicates":
-            pool.remove(message)
-        action = {"duplicates": "duplicate", "losses": "drop"}.get(kind, "deliver")
-        return action, message.target, message.input
+            (self._prompt if message in self._prompt else self._late).remove(message)
+        return _FATES.get(kind, "deliver"), message.target, message.input
+
+    def _candidates(self, kind: str) -> list[Message]:
+        """List the messages for a kind of step: the prompt messages, if one of them fits."""
+        if kind not in _FATES:
+            return self._late if kind == "late" else self._prompt
+        for pool in (self._prompt, self._late):
+            fate = _FATES[kind]
+            if fitting := [m for m in pool if fate in message_fates(*m.link, is_oldest=True)]:
+                return fitting
+        return []
+
+    def _crash(self, node: int) -> _Step:
+        """Take the messages that a node's crash loses out of the network, and draw its restart."""
+        self._prompt = [each for each in self._prompt if not is_lost_in_crash(node, *each.link)]
+        counts = surviving_counts(len(self.processes[node - 1].writes))
+        kept = self._random.choice(counts) if self._happens("power loss") else 0
+        return "local", node, ("restart", kept)
 
     def _has_idle_client(self) -> bool:
         waiting = 2 * len(self._requests) - len(self._observer.history)

@@ -7,19 +7,19 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
-from kube_actors.consensus import Effects, LabError, Protocol, Request, Status
-from kube_actors.faults import Crash, Entry, Fault, Kill, Partition, RunSetup, Schedule
-from kube_actors.invariants import Violation
+from kube_actors.consensus import Effects, Protocol, Request, Status
+from kube_actors.faults import Crash, Entry, Partition, RunSetup, Schedule
 from kube_actors.lab.randomized.recorder import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
+from kube_actors.lab.randomized.sizes import PROBE_SEED, Sizes, summarize
 from kube_actors.simulation.protocol import Watcher, message_kind
-from kube_actors.workloads import is_register
 
 _TIMERLESS_S: Final = 0.1
 _REPLIES: Final = 8
 _FAILOVERS: Final = 3
 _KINDS_MAX: Final = 24
+_INSTANT_S: Final = 1e-9
 
 
 @frozen
@@ -38,6 +38,8 @@ class Profile:
         left_out: A sentence for each size that a probe ruled out, or violation that one saw.
         announcements: Without a leader, the kinds that often go out with a reply to a client,
             such as a commit. While those are late, other nodes must reach the same decision anew.
+        writes: It writes records to its disk.
+        failures: The schedules of the probes whose violations are findings, with ``PROBE_SEED``.
     """
 
     timeout_s: float
@@ -50,10 +52,18 @@ class Profile:
     takes_four: bool = False
     left_out: tuple[str, ...] = ()
     announcements: tuple[str, ...] = ()
+    writes: bool = False
+    failures: tuple[Schedule, ...] = ()
 
 
-def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> Profile:
-    """Probe a protocol, also with other ``nodes`` and ``keys`` if in ``vary``. Raises LabError."""
+def calibrate(
+    protocol: Protocol, setup: Setup, vary: Collection[str] = (), faults: Collection[str] = ()
+) -> Profile:
+    """Probe a protocol, also with other ``nodes`` and ``keys`` if in ``vary``.
+
+    A violation in a probe is a finding only if the probe's faults are among ``faults``, which the
+    campaign generates. Raises LabError.
+    """
     check_determinism(protocol, 0, Schedule(), evolve(setup, duration_s=0.3, check=False))
     timer_s = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300).timer_s
     probe = _Probe(protocol, setup, timer_s, steps_max=3000)
@@ -64,15 +74,16 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
     kinds = tuple(sorted(kind for kind, _ in probe.kinds.most_common(_KINDS_MAX)))
     response_s = max(map(median, probe.responses_s.values()), default=0.0)
     light_load = _light_load(max(timeout_s, response_s), timeouts=8)
-    sizes = _Sizes(protocol, setup, light_load)
-    takes_five = "nodes" in vary and sizes.takes_nodes(5)
-    takes_four = takes_five and sizes.takes_nodes(4)
+    sizes = Sizes(protocol, setup, light_load, faults)
+    groups = sizes.larger_groups() if "nodes" in vary else set()
     takes_keys = "keys" in vary and sizes.takes_keys()
-    seen = (
-        [f"a run that measured the protocol saw {_summary(probe.violation)}"]
-        if probe.violation
-        else []
-    )
+    warnings, failures = sizes.warnings, sizes.failures
+    if probe.violation:
+        is_fair = {"partition", "crash"} <= {*faults}
+        if is_fair and simulate(protocol, PROBE_SEED, probe.schedule, setup).violation:
+            failures = [probe.schedule, *failures]
+        else:
+            warnings.append(f"a run that measured the protocol saw {summarize(probe.violation)}")
     announcements = [kind for kind in kinds if 3 * probe.with_replies[kind] > probe.kinds[kind]]
     return Profile(
         timeout_s,
@@ -80,11 +91,13 @@ def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> P
         kinds,
         acknowledgements=tuple(kind for kind in kinds if kind in probe.responses) or kinds,
         elects=bool(probe.failovers_s),
-        takes_five=takes_five,
-        takes_four=takes_four,
+        takes_five=5 in groups,
+        takes_four=4 in groups,
         takes_keys=takes_keys,
-        left_out=(*sizes.left_out, *seen),
+        left_out=tuple(warnings),
         announcements=() if probe.failovers_s else tuple(announcements),
+        writes=probe.has_written,
+        failures=tuple(failures),
     )
 
 
@@ -100,85 +113,13 @@ def _light_load(scale_s: float, timeouts: int) -> RunSetup:
     )
 
 
-def _summary(violation: Violation) -> str:
-    headline = violation.text.partition("\n")[0]
-    return f"a violation of {violation.invariant} ({headline})"
-
-
-class _Sizes:
-    """Tries other sizes in single runs. Many protocols are written for three nodes and one key."""
-
-    def __init__(self, protocol: Protocol, setup: Setup, light_load: RunSetup) -> None:
-        self._protocol, self._setup, self._load = protocol, setup, light_load
-        self.left_out: list[str] = []
-
-    def takes_nodes(self, count: int) -> bool:
-        """Test that so many nodes serve requests; for five, also that two of them cannot write."""
-        try:
-            self._protocol.validate(count)
-        except LabError:
-            return False  # The protocol has said so itself.
-        if not self._setup.clients:
-            self.left_out.append(f"no seed has 4 or 5 nodes without clients; add --nodes {count}")
-            return False
-        load = evolve(self._load, nodes=count, to_leaders=0.5)
-        served, problem = self._run(load)
-        problem = problem or ("" if served else "no reply")
-        if count == 5 and not problem:
-            served, seen = self._run(load, Kill("node/3,node/4,node/5"))
-            if seen:
-                self.left_out.append(f"a run with three of five nodes down saw {seen}")
-            elif any(request.function == "write" for request in served):
-                problem = "two nodes complete a write"
-        if problem:
-            sizes = "4 or 5" if count == 5 else str(count)
-            self.left_out.append(
-                f"no seed has {sizes} nodes, since a run with {count} saw {problem}; "
-                f"--nodes {count} includes them, and `validate` can reject that size"
-            )
-        return not problem
-
-    def takes_keys(self) -> bool:
-        """Test that the protocol keeps keys apart."""
-        if not self._setup.clients:
-            return False
-        served, problem = self._run(
-            evolve(self._load, keys=3, clients=4, think_s=self._load.think_s / 3)
-        )
-        is_keyless = len({each.key for each in served}) == 1
-        if (
-            is_keyless
-            and not problem
-            and not is_register(self._protocol.node, self._setup.workload)
-        ):
-            return False  # The workload chooses its keys itself, or has none.
-        if not problem and (len(served) < 3 * _REPLIES or len({each.key for each in served}) < 3):
-            problem = "too few replies"
-        if problem:
-            self.left_out.append(
-                f"no seed has several keys, since a run with 3 saw {problem}; --keys 3 includes "
-                "them, and --keys 1 says that there is only one"
-            )
-        return not problem
-
-    def _run(self, *faults: Fault) -> tuple[list[Request], str]:
-        """Return the requests that a run completes, and what went wrong in it."""
-        schedule = Schedule(Entry(0, fault) for fault in faults)
-        try:
-            outcome = simulate(self._protocol, 0, schedule, self._setup)
-        except LabError as error:
-            return [], f"an error ({error})"
-        served = [each.request for each in outcome.operations if each.outcome == "ok"]
-        return served, _summary(outcome.violation) if outcome.violation else ""
-
-
 class _Probe(Watcher):
     """One run on a fast network, which isolates each leader once it has served some requests."""
 
     def __init__(self, protocol: Protocol, setup: Setup, scale_s: float, steps_max: int) -> None:
         overrides = _light_load(min(max(scale_s, 0.002), 1000), 1000)
         setup = evolve(setup, check=False, clients=min(setup.clients, 2))
-        self._simulation = Simulation(protocol, 0, setup, overrides)
+        self._simulation = Simulation(protocol, PROBE_SEED, setup, overrides)
         self._steps_max = steps_max
         self._replies = 0
         self._isolated = (0, 0.0)
@@ -191,7 +132,13 @@ class _Probe(Watcher):
         self.kinds: Counter[str] = Counter()
         self.with_replies: Counter[str] = Counter()
         self.responses: set[str] = set()
+        self.has_written = False
+        self._faults: list[Entry] = []
         self.violation = self._simulation.run(Schedule(), self).violation
+        duration_s = self._simulation.now_s + scale_s
+        settings = evolve(overrides, clients=setup.clients, duration_s=min(duration_s, 1e6))
+        self.schedule = Schedule([Entry(0, settings), *self._faults])
+        """Repeats this run without the probe."""
 
     @property
     def timer_s(self) -> float:
@@ -204,6 +151,7 @@ class _Probe(Watcher):
         now_s = self._simulation.now_s
         sent = [message_kind(message) for target, message in out.sends if target != node]
         self.kinds.update(sent)
+        self.has_written |= bool(out.writes)
         if out.replies:
             self.with_replies.update(sent)
         if len(out.sends) == 1 and simulation.hosts[node].status.role != "leader":
@@ -240,7 +188,14 @@ class _Probe(Watcher):
             self._replies = 0
             simulation.active.clear()
             simulation.update_links()
-            simulation.injector.schedule(Entry(simulation.now_s, Crash(f"node/{isolated}")))
+            self._faults[-1] = evolve(self._faults[-1], for_s=simulation.now_s - since_s)
+            self._inject(Crash(f"node/{isolated}"))
         elif self._replies >= _REPLIES and node == simulation.leader() and not simulation.active:
             self._isolated = (node, simulation.now_s)
-            simulation.injector.schedule(Entry(simulation.now_s, Partition(f"node/{node}")))
+            self._inject(Partition(f"node/{node}"))
+
+    def _inject(self, fault: Crash | Partition) -> None:
+        now_s = self._simulation.now_s
+        self._simulation.injector.schedule(Entry(now_s, fault))
+        # In a schedule, a fault comes before the steps that have the same time.
+        self._faults.append(Entry(now_s + _INSTANT_S, fault))

@@ -36,6 +36,7 @@ from kube_actors.lab.randomized.recorder import Replay, check_determinism, repla
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.shrinker import SHRINK_S, Shrinker
 from kube_actors.lab.randomized.simulator import ATTEMPTS_PER_NODE, simulate
+from kube_actors.lab.randomized.sizes import PROBE_SEED
 from kube_actors.lab.randomized.swarm import SIZES, Swarm, enabled_faults, recovery_s
 from kube_actors.lab.randomized.variants import Branch, draw_opening, draw_variant
 from kube_actors.lab.stepper import Trace
@@ -189,14 +190,15 @@ def _rare_collections() -> Iterator[None]:
 
 @frozen
 class _Task:
-    """One run: a seed with a mix, or with the campaign's fixed schedule."""
+    """One run: a seed with a mix, a failed ``probe``, or the campaign's fixed schedule."""
 
     seed: int
     mix: Mix | None
+    probe: Schedule | None = None
 
     @property
     def is_variant(self) -> bool:
-        return bool(self.mix and self.mix.variant)
+        return self.probe is not None or bool(self.mix and self.mix.variant)
 
 
 @frozen
@@ -240,7 +242,10 @@ class _Campaign:
         names = enabled_faults(protocol.node, faults)
         self._shared = SharedState(protocol.node)
         self._harmless: set[Hashable] = set()
-        self._profile = calibrate(protocol, setup, vary if schedule is None else ())
+        if schedule is None:
+            self._profile = calibrate(protocol, setup, vary, names)
+        else:
+            self._profile = calibrate(protocol, setup)
         if schedule is not None and not overrides_of(schedule).recovery_s:
             schedule = with_overrides(schedule, recovery_s=recovery_s(protocol.node, self._profile))
         self._schedule = schedule
@@ -257,6 +262,8 @@ class _Campaign:
     def rounds(self, has_variants: bool) -> Iterator[list[_Task]]:
         """Yield rounds until each seed is recorded. They grow, to keep many workers busy."""
         swarm = self._swarm
+        if failures := self._profile.failures:
+            yield [_Task(PROBE_SEED, None, failures[0])]
         while (done := self.summary.seeds) < len(self._seeds):
             is_first = done < _FIRST_SEEDS
             count = _FIRST_SEEDS - done if is_first else min(max(_ROUND_SEEDS, done // 24), 256)
@@ -404,7 +411,8 @@ class _Campaign:
         return Counterexample(seed, violation, original, shrunk, details, trace, task.is_variant)
 
     def _trial(self, task: _Task) -> Trial:
-        protocol, schedule = self._protocol, self._schedule
+        protocol = self._protocol
+        schedule = self._schedule if task.probe is None else task.probe
         if task.mix:
             return run_mix(protocol, task.seed, task.mix, self._setup)
         assert schedule is not None

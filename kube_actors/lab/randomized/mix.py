@@ -44,6 +44,8 @@ class Rotation:
         restarts: The probability that the nodes in both quorums restart when the cut moves.
         restart_faults: The faults that restart them.
         any_step: The cut may also move after a step that sends nothing to other nodes.
+        hold_s: If not 0, steps do not move the cut. With the probability ``pace``, a step's sync is
+            held for about this long instead, and the cut moves when its node crashes meanwhile.
     """
 
     cuts: tuple[str, ...]
@@ -53,6 +55,7 @@ class Rotation:
     restarts: float
     restart_faults: tuple[str, ...]
     any_step: bool
+    hold_s: float = 0.0
 
 
 @frozen

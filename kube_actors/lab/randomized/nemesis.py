@@ -18,6 +18,7 @@ from kube_actors.consensus import Effects, LabError, Protocol, Status
 from kube_actors.faults import Entry, Schedule
 from kube_actors.lab.randomized.abstraction import Abstraction, Step
 from kube_actors.lab.randomized.adversary import Adversary
+from kube_actors.lab.randomized.held_syncs import SyncHolder
 from kube_actors.lab.randomized.mix import Mix, Rule
 from kube_actors.lab.randomized.rotation import Rotator
 from kube_actors.lab.randomized.setup import Setup
@@ -74,7 +75,8 @@ class _Nemesis(Watcher):
         self._counts: Counter[Step] = Counter()
         self._steps = 0
         self.abstraction = Abstraction(simulation, mix.start_s, mix.faults_end_s, mix.timeout_s / 4)
-        self._rotator = mix.rotation and Rotator(
+        rotator_class = SyncHolder if mix.rotation and mix.rotation.hold_s else Rotator
+        self._rotator = mix.rotation and rotator_class(
             simulation, timeline, self.abstraction, mix.rotation, random
         )
         for rule in mix.rules:
@@ -103,7 +105,7 @@ class _Nemesis(Watcher):
         self._steps += 1
         rarity = self._steps / len(self._counts) / self._counts[step]
         if self._rotator:
-            self._rotator.on_step(node, rarity, tells)
+            self._rotator.on_step(node, step, rarity, tells)
         if "step" in self._armed and self._random.random() < _RULE_PACE * rarity:
             self._fire("step", node)
         if "broadcast" in self._armed and len(out.sends) > 1 and node not in self._leaders:

@@ -5,12 +5,12 @@ from typing import Final
 
 from kube_actors import faults
 from kube_actors.faults import Entry
-from kube_actors.lab.randomized.abstraction import Abstraction
+from kube_actors.lab.randomized.abstraction import Abstraction, Step
 from kube_actors.lab.randomized.mix import Rotation
 from kube_actors.lab.randomized.simulator import Simulation
 from kube_actors.lab.randomized.timeline import Timeline, selector
 
-_CHANCE_MAX: Final = 0.8
+CHANCE_MAX: Final = 0.8
 """Even the rarest step is sometimes left alone, or nothing could follow from it."""
 
 
@@ -31,17 +31,18 @@ class Rotator:
         self._rotation = rotation
         self._random = random
         self._ids = simulation.setup.ids
+        self._cut_size = (len(self._ids) - 1) // 2 if rotation.cuts else 0
         self._minority: list[int] = []
         self._cuts: list[int] = []
         self._moves = 0
         self._moved_s = 0.0
         simulation.after(rotation.dwell_s * random.random(), self._expire, 0)
 
-    def on_step(self, node: int, rarity: float, tells: bool) -> None:
+    def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
         """Perhaps move the cut after a step of the quorum, which ``tells`` others if it sends."""
         if node in self._minority or not (tells or self._rotation.any_step):
             return
-        if self._random.random() < min(self._rotation.pace * rarity, _CHANCE_MAX):
+        if self._random.random() < min(self._rotation.pace * rarity, CHANCE_MAX):
             self._move(node)
 
     def _expire(self, moves: int) -> None:
@@ -52,30 +53,42 @@ class Rotator:
     def _move(self, subject: int) -> None:
         """Let the minority rejoin, and cut off a part of the quorum, the leader first."""
         simulation, timeline, random = self._simulation, self._timeline, self._random
-        rotation, ids = self._rotation, self._ids
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= 0 or simulation.now_s < self._moved_s:
             return
-        self._moved_s = at_s + 0.75 * timeline.slot_s
-        self._moves += 1
-        simulation.after(rotation.dwell_s * random.uniform(0.5, 1.5), self._expire, self._moves)
-        timeline.end(self._cuts, at_s)
-        isolates, leader = random.random() < rotation.isolates, simulation.leader()
-        quorum = [node for node in random.sample(ids, len(ids)) if node not in self._minority]
+        self._end_cut(at_s)
+        isolates, leader = random.random() < self._rotation.isolates, simulation.leader()
+        quorum = self._shuffled_quorum()
         quorum.sort(key=lambda node: ((node == subject) != isolates, node != leader))
-        size = (len(ids) - 1) // 2 if rotation.cuts else 0
-        self._minority, pivots = quorum[:size], quorum[size:]
+        minority, pivots = quorum[: self._cut_size], quorum[self._cut_size :]
         # A node that has lost its memory may need all others, and not survive a further crash.
         if (is_recovering := self._abstraction.is_recovering()) and random.random() < 0.5:
-            self._minority, self._cuts = [], []
-            return
-        if size:
-            self._cuts = [timeline.add(Entry(at_s, self._draw_cut(), remaining_s))]
-        if not is_recovering and random.random() < rotation.restarts:
-            nodes = selector(pivots if size and simulation.protocol.node.recovers else [subject])
-            is_kill = random.choice(rotation.restart_faults) == "kill"
-            fault = faults.Kill(nodes) if is_kill else faults.PowerLoss(nodes, 0.5)
-            timeline.add(Entry(at_s, fault, timeline.slot_s))
+            minority = []
+        self._begin_cut(minority, at_s, remaining_s)
+        if not is_recovering and random.random() < self._rotation.restarts:
+            nodes = pivots if minority and simulation.protocol.node.recovers else [subject]
+            timeline.add(Entry(at_s, self._draw_restart(nodes), timeline.slot_s))
+
+    def _shuffled_quorum(self) -> list[int]:
+        nodes = self._random.sample(self._ids, len(self._ids))
+        return [node for node in nodes if node not in self._minority]
+
+    def _end_cut(self, at_s: float) -> None:
+        """Let the minority rejoin, and plan the next move in case no step causes one."""
+        self._moved_s = at_s + 0.75 * self._timeline.slot_s
+        self._moves += 1
+        dwell_s = self._rotation.dwell_s * self._random.uniform(0.5, 1.5)
+        self._simulation.after(dwell_s, self._expire, self._moves)
+        self._timeline.end(self._cuts, at_s)
+
+    def _begin_cut(self, minority: list[int], at_s: float, for_s: float) -> None:
+        self._minority = minority
+        self._cuts = [self._timeline.add(Entry(at_s, self._draw_cut(), for_s))] if minority else []
+
+    def _draw_restart(self, nodes: list[int]) -> faults.Fault:
+        if self._random.choice(self._rotation.restart_faults) == "kill":
+            return faults.Kill(selector(nodes))
+        return faults.PowerLoss(selector(nodes), 0.5)
 
     def _draw_cut(self) -> faults.Fault:
         side = selector(self._minority)

@@ -23,7 +23,7 @@ GROUPS: Final[Mapping[str, Mapping[str, float]]] = {
     "network": {"partition": 12, "hold": 6, "delay": 2, "redeliver": 2, "straggler": 1}
     | dict.fromkeys(("loss", "reorder", "duplicate", "corrupt", "jitter", "inbox-limit"), 0.5)
     | {"postpone": 0, "residual-cut": 0},
-    "disk": {"disk-slow": 2, "crash-in-write": 2, "torn-write": 1}
+    "disk": {"disk-slow": 2, "disk-hold": 2, "crash-in-write": 2, "torn-write": 1}
     | dict.fromkeys(("disk-full", "disk-failure", "fsync-failure", "corrupt-read"), 0.3),
     "clock": {"clock-skew": 6, "clock-drift": 2},
     "membership": dict.fromkeys(MEMBERSHIP, 5),
@@ -40,6 +40,9 @@ _ROTATION_SHARE: Final = 0.7
 """Most seeds move a minority, which finds the most bugs for its cost."""
 _REORDERED_EVERY: Final = 7
 """Without a leader, concurrent requests race without any cut. One seed in so many tests that."""
+_HELD_SYNCS_EVERY: Final = 6
+_SLOW_DISKS_SHARE: Final = 0.2
+"""The moving minorities in which a sync takes longer than a round trip."""
 _REPLAY_SHARE: Final = 0.3
 _ELECTIONS_SHARE: Final = 0.4
 """Of the other seeds, these keep replacing the leader: a wrong clock alone breaks no lease."""
@@ -63,6 +66,8 @@ def enabled_faults(node: type[Node], asked: Collection[str]) -> tuple[str, ...]:
         excluded.add("residual-cut")
     if excluded & {"delay", "hold", "reorder", "straggler"}:
         excluded.add("postpone")
+    if "disk-slow" in excluded:
+        excluded.add("disk-hold")
     if not changes_members:
         excluded.update(MEMBERSHIP)
     return tuple(name for name in _WEIGHTS if name not in excluded)
@@ -129,10 +134,15 @@ class Swarm:
             return _reordered(random, mix)
         nodes = overrides.nodes or self.setup.nodes
         can_cut = "partition" in names and nodes > 2
+        can_hold_syncs = profile.writes and {"disk-hold", "kill"} <= {*names}
+        if can_hold_syncs and seed % _HELD_SYNCS_EVERY == 2:
+            return evolve(mix, rotation=_draw_held_syncs(random, profile, names, can_cut))
         if random.random() < _ROTATION_SHARE and (can_cut or "kill" in names):
             mix = evolve(mix, rotation=_draw_rotation(random, profile, names, can_cut))
             if kind := self.draw_slow_kind(random):
                 mix = evolve(mix, background=(slow(kind, profile.timeout_s),))
+            slow_disks = self._draw_slow_disks(Random(f"disks/{seed}"), nodes)
+            mix = evolve(mix, background=(*mix.background, *slow_disks))
             # Faults that must be asked for are wanted in every style.
             asked = [name for name in names if name not in _WEIGHTS]
             rules = _draw_rules(random, profile, asked, count=random.randrange(2))
@@ -142,6 +152,14 @@ class Swarm:
         if "redeliver" in names and profile.messages and random.random() < _REPLAY_SHARE:
             rules.append(_draw_replay(random, profile))
         return evolve(mix, rules=tuple(rules))
+
+    def _draw_slow_disks(self, random: Random, nodes: int) -> tuple[faults.Fault, ...]:
+        """Sometimes make the disks of one node, or of all nodes, slower than a round trip."""
+        if not (self.profile.writes and "disk-slow" in self.names):
+            return ()
+        targets = random.choice(("node/*", f"node/{random.randint(1, nodes)}"))
+        delay_s = rounded(_longest_link_s(self.profile) * random.choice((2, 4)))
+        return (faults.DiskSlow(targets, delay_s),) if random.random() < _SLOW_DISKS_SHARE else ()
 
     def plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
         """Return a mix with these settings, and no faults but perhaps a lasting cut."""
@@ -227,6 +245,23 @@ def _draw_rotation(
     )
 
 
+def _draw_held_syncs(
+    random: Random, profile: Profile, names: Collection[str], can_cut: bool
+) -> Rotation:
+    """Draw a minority that rarely moves by itself, and holds of a few round trips or a timeout."""
+    return evolve(
+        _draw_rotation(random, profile, names, can_cut),
+        pace=random.choice((0.2, 0.5)),
+        dwell_s=4 * profile.timeout_s,
+        restarts=0,
+        hold_s=random.choice((0.3, 0.3, 1)) * profile.timeout_s,
+    )
+
+
+def _longest_link_s(profile: Profile) -> float:
+    return min(profile.timeout_s / 20, 0.01)
+
+
 def _draw_replay(random: Random, profile: Profile) -> Rule:
     """Answer a node's new round with the responses to an old one, or replay old requests."""
     unit_s = profile.timeout_s
@@ -248,7 +283,7 @@ def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
     """Draw a workload, and latencies under which any working protocol makes progress."""
     unit_s = profile.timeout_s
     pick = random.choice
-    link_s = min(unit_s / 20, 0.01)
+    link_s = _longest_link_s(profile)
     larger = pick((4, 5)) if profile.takes_four else 5
     settings = {
         "nodes": pick((3, 3, 3, 3, larger)) if profile.takes_five else 0,

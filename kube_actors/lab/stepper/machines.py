@@ -1,14 +1,23 @@
 """The states that the stepper moves between, for a protocol and for a plain model."""
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from itertools import permutations, product
 from typing import Any
 
 from attrs import Factory, evolve, frozen
 
-from kube_actors.consensus import USER_ERRORS, LabError, Request, describe_error
+from kube_actors.consensus import (
+    USER_ERRORS,
+    LabError,
+    Request,
+    describe_error,
+    is_lost_in_crash,
+    message_fates,
+    surviving_counts,
+)
 from kube_actors.invariants import Violation
 from kube_actors.lab.models import Model
+from kube_actors.lab.stepper.disk_notes import describe_disk_change
 from kube_actors.lab.stepper.steps import Step, parse_step
 from kube_actors.lab.untimed import (
     Driver,
@@ -45,13 +54,19 @@ class Message:
 class GroupState:
     """All nodes, the messages in flight in the order sent, and what the checkers have seen.
 
-    ``cut`` holds the source and the target of each link that a partition blocks.
+    Attributes:
+        cut: The source and the target of each link that a partition blocks.
+        lost: The local messages that crashes have lost. Programs of earlier releases drop them
+            by hand, and count them in the positions of later messages.
+        breaks_rules: A step so far has lost, duplicated or reordered a local message.
     """
 
     processes: tuple[Process, ...]
     messages: tuple[Message, ...] = ()
     observer: Observer = Factory(Observer)
     cut: frozenset[tuple[int, int]] = frozenset()
+    lost: tuple[Message, ...] = ()
+    breaks_rules: bool = False
 
     @property
     def violation(self) -> Violation | None:
@@ -75,9 +90,10 @@ class GroupState:
 class GroupMachine:
     """Applies steps to the states of a protocol."""
 
-    def __init__(self, driver: Driver, recorded: bool) -> None:
+    def __init__(self, driver: Driver, subject: Subject) -> None:
         self.driver = driver
-        self._recorded = recorded
+        self._recorded = subject.recorded
+        self._has_local_messages = subject.has_local_messages
 
     def initial(self) -> GroupState:
         """Return the first state: all nodes started, or all down when replaying a seeded run."""
@@ -94,9 +110,9 @@ class GroupMachine:
     def enabled(self, state: GroupState) -> Iterator[str]:
         """Yield the possible steps; a client's write uses its request ID as the value."""
         for message, position in state.positions():
-            actions = ["deliver"] if state.can_deliver(message) else []
-            for action in (*actions, "drop", "duplicate"):
-                yield str(Step(action, (message.source, message.target, position)))
+            for action in message_fates(message.source, message.target, is_oldest=position == 1):
+                if action != "deliver" or state.can_deliver(message):
+                    yield str(Step(action, (message.source, message.target, position)))
         for process in state.processes:
             if process.node is not None:
                 yield from (str(Step("timeout", (process.id, name))) for name in process.timers)
@@ -106,7 +122,8 @@ class GroupMachine:
                     yield f"read {process.id}"
                 if "write" in process.node.functions:
                     yield f"write {process.id} {next_request_id(state)}"
-                yield f"crash {process.id}"
+                for kept in surviving_counts(len(process.writes)):
+                    yield f"power-loss {process.id} {kept}" if kept else f"crash {process.id}"
             yield f"restart {process.id}"
         if state.cut:
             yield "heal"
@@ -117,8 +134,15 @@ class GroupMachine:
         arguments: tuple[Any, ...] = step.arguments
         note = str(evolve(step, id=None, clock=None, draws=None))
         if step.action in ("deliver", "drop", "duplicate"):
-            note = f"{step.action} {self._find(state, *arguments)}"
-        return self.successor(state, step), str(step), note
+            message = self._find(state, *arguments)
+            note = f"{step.action} {message}"
+            if self._breaks_rules(state, step.action, message):
+                note += " (only by hand: this never happens to a message to oneself)"
+        after = self.successor(state, step)
+        if step.node:
+            processes = (self.process(each, step.node) for each in (state, after))
+            note += describe_disk_change(step.action, *processes)
+        return after, str(step), note
 
     def successor(self, state: GroupState, step: Step) -> GroupState:
         """Return the state after a step. Raises LabError if the step is not possible."""
@@ -133,8 +157,11 @@ class GroupMachine:
             case "lose-records":
                 return self._lose_records(state, *arguments)
             case "power-loss":
-                state = self._persist(state, *arguments)
-                return self._handle(state, step, arguments[0], ("crash",))
+                node, kept = arguments
+                unfinished = len(self.process(state, node).writes)
+                if kept not in surviving_counts(unfinished):
+                    raise LabError(f"node {node} has {unfinished} unfinished writes")
+                return self._handle(state, step, node, ("crash", kept))
         return self._handle(state, step, arguments[0], self._input(state, step))
 
     def process(self, state: GroupState, node: int) -> Process:
@@ -145,6 +172,12 @@ class GroupMachine:
 
     def _transmit(self, state: GroupState, step: Step, message: Message) -> GroupState:
         """Return the state after a message in flight is duplicated, dropped or delivered."""
+        if message in state.lost:
+            if step.action != "drop":
+                raise LabError(f"the crash of node {message.source} has lost its message to itself")
+            return evolve(state, lost=tuple(each for each in state.lost if each is not message))
+        if self._breaks_rules(state, step.action, message):
+            state = evolve(state, breaks_rules=True)
         if step.action == "duplicate":
             return evolve(state, messages=(*state.messages, evolve(message)))
         index = state.messages.index(message)
@@ -156,6 +189,14 @@ class GroupMachine:
                 f"a partition separates nodes {message.source} and {message.target}; heal it first"
             )
         return self._handle(state, step, message.target, ("message", message.source, message.body))
+
+    def _breaks_rules(self, state: GroupState, action: str, message: Message) -> bool:
+        """Return True for a fate of a message that only the stepper allows, and does not offer."""
+        source, target = message.source, message.target
+        if message in state.lost or action in message_fates(source, target, is_oldest=False):
+            return False
+        is_oldest = _on_link(state.messages, source, target)[0] is message
+        return action not in message_fates(source, target, is_oldest=is_oldest)
 
     def _partition(self, state: GroupState, groups: list[list[int]]) -> GroupState:
         named = [self.process(state, node).id for group in groups for node in group]
@@ -170,15 +211,13 @@ class GroupMachine:
         """Return the message at a position on a link, counted from 1. Raises LabError."""
         self.process(state, source)
         self.process(state, target)
-        link = [
-            message
-            for message in state.messages
-            if message.source == source and message.target == target
-        ]
+        link = in_flight = _on_link(state.messages, source, target)
+        if position > len(link):
+            link = _on_link(state.lost, source, target) + link
         if not 1 <= position <= len(link):
             raise LabError(
                 f"there is no message at position {position} from {source} to {target}: "
-                f"{len(link)} in flight"
+                f"{len(in_flight)} in flight"
             )
         return link[position - 1]
 
@@ -187,14 +226,6 @@ class GroupMachine:
         if process.node is not None or not 0 <= count <= len(process.disk):
             raise LabError(f"node {node} must be down, and has {len(process.disk)} records to lose")
         return _with_process(state, evolve(process, disk=process.disk[: len(process.disk) - count]))
-
-    def _persist(self, state: GroupState, node: int, count: int) -> GroupState:
-        """Put a node's oldest unfinished writes on its disk, without telling the node."""
-        process = self.process(state, node)
-        if not 0 <= count <= len(process.writes):
-            raise LabError(f"node {node} has {len(process.writes)} unfinished writes")
-        records = tuple(record for record, _ in process.writes[:count])
-        return _with_process(state, evolve(process, disk=process.disk + records))
 
     def _input(self, state: GroupState, step: Step) -> Input:
         """Convert a step to the driver's input for its node. Raises LabError if it is impossible.
@@ -244,8 +275,21 @@ class GroupMachine:
             running = [peer.node for peer in processes if peer.node is not None]
             violation = check_invariants(self.driver.node_class.invariants, running)
             observer = evolve(observer, violation=violation)
-        sent = [Message(node, target, body) for target, body in output.sends]
-        return GroupState(processes, (*state.messages, *sent), observer, state.cut)
+        if self._has_local_messages and (node_input[0] == "restart" or process.node is None):
+            state = _without_lost_messages(state, node)
+        messages = (*state.messages, *(Message(node, *send) for send in output.sends))
+        return GroupState(processes, messages, observer, state.cut, state.lost, state.breaks_rules)
+
+
+def _on_link(messages: Iterable[Message], source: int, target: int) -> list[Message]:
+    return [each for each in messages if each.source == source and each.target == target]
+
+
+def _without_lost_messages(state: GroupState, node: int) -> GroupState:
+    """Return the state without the messages that a node's crash loses."""
+    lost = [each for each in state.messages if is_lost_in_crash(node, each.source, each.target)]
+    remaining = tuple(each for each in state.messages if each not in lost)
+    return evolve(state, messages=remaining, lost=(*state.lost, *lost))
 
 
 def _with_process(state: GroupState, process: Process) -> GroupState:
@@ -315,4 +359,4 @@ def load_machine(subject: Subject) -> GroupMachine | ModelMachine:
     loaded = subject.load()
     if isinstance(loaded, Model):
         return ModelMachine(loaded)
-    return GroupMachine(loaded, subject.recorded)
+    return GroupMachine(loaded, subject)

@@ -240,6 +240,8 @@ class _Shrinker:
                         state = machine.successor(path[-1].state, step)
                 except LabError:
                     continue
+                if _breaks_rules(state) and self._best and not _breaks_rules(self._best[-1].state):
+                    break
                 path.append(_checkpoint(path[-1], _Action(bound.id, step, bound.cause), state))
                 break
 
@@ -276,11 +278,12 @@ class _Shrinker:
 
 def _checkpoint(before: _Checkpoint | None, action: _Action, state: Any) -> _Checkpoint:
     """Tag new messages as (action, link, kind, ordinal), and writes as (action, ordinal)."""
-    tags = list(before.messages) if before else []
+    messages: Sequence[Message] = getattr(state, "messages", ())
+    earlier = getattr(before.state, "messages", ()) if before else ()
+    tag_of = dict(zip(earlier, before.messages if before else (), strict=True))
+    tags = [tag_of[message] for message in messages if message in tag_of]
     writes = dict(before.writes) if before else {}
-    if action.cause and action.step.action in ("deliver", "drop"):
-        tags.remove(action.cause)
-    sent: Sequence[Message] = getattr(state, "messages", ())[len(tags) :]
+    sent = messages[len(tags) :]
     keys = [((message.source, message.target), message.kind) for message in sent]
     tags += [(action.id, *key, keys[:index].count(key)) for index, key in enumerate(keys)]
     for process in getattr(state, "processes", ()):
@@ -293,6 +296,10 @@ def _checkpoint(before: _Checkpoint | None, action: _Action, state: Any) -> _Che
             ordinals = range(len(process.writes) - len(pending))
             writes[process.id] = (*pending, *((action.id, ordinal) for ordinal in ordinals))
     return _Checkpoint(state, action, tuple(tags), writes)
+
+
+def _breaks_rules(state: Any) -> bool:
+    return bool(getattr(state, "breaks_rules", False))
 
 
 def _signature(violation: Violation) -> tuple[str, list[str]]:

@@ -10,6 +10,7 @@ from attrs import evolve, field, frozen
 from kube_actors.consensus import LabError, Node, Status
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.models import Model
+from kube_actors.lab.stepper.disk_notes import show_records, unfinished_records
 from kube_actors.lab.stepper.guard import guarded
 from kube_actors.lab.stepper.machines import (
     GroupMachine,
@@ -73,8 +74,11 @@ class Stepper:
         slow_disks: bool = False,
         recorded: bool = False,
     ) -> None:
-        self.subject = Subject(source, nodes, dict(options or {}), mutant, slow_disks, recorded)
-        self.machine = load_machine(self.subject)
+        self._begin(Subject(source, nodes, dict(options or {}), mutant, slow_disks, recorded))
+
+    def _begin(self, subject: Subject) -> None:
+        self.subject = subject
+        self.machine = load_machine(subject)
         with guarded(self.machine):
             self.moment = Moment(self.machine.initial())
 
@@ -108,6 +112,8 @@ class Stepper:
             slow_disks=subject.slow_disks,
             recorded=subject.recorded,
         )
+        if not subject.has_local_messages:
+            stepper._begin(evolve(stepper.subject, has_local_messages=False))
         with guarded(stepper.machine):
             for index, step in enumerate(trace.steps):
                 try:
@@ -145,7 +151,7 @@ class Stepper:
         self._take("sync", node)
 
     def crash(self, node: int) -> None:
-        """Stop a node. It loses its attributes, its timers and its unfinished writes."""
+        """Stop a node. It loses its attributes, timers, unfinished writes and local messages."""
         self._take("crash", node)
 
     def restart(self, node: int) -> None:
@@ -317,7 +323,7 @@ class Stepper:
             raise error
 
     def show(self) -> str:
-        """Describe each node on one line; a bar follows the committed entries of its log."""
+        """Describe each node and its unfinished writes; a bar follows the committed entries."""
         if isinstance(self.machine, ModelMachine):
             return show(self.state)
         lines = []
@@ -332,6 +338,8 @@ class Stepper:
                 snapshot = [f"({status.compacted} compacted)"] if status.compacted else []
                 words += ["log", *snapshot, *log]
             lines.append(" ".join(words))
+            if process.writes:
+                lines.append(f"  not yet durable: {show_records(unfinished_records(process))}")
         return "\n".join(lines)
 
     def _require_protocol(self) -> GroupMachine:
@@ -359,7 +367,7 @@ def with_slow_disks(start: Stepper) -> Stepper:
     assert isinstance(start.machine, GroupMachine)
     stepper = start.branch()
     stepper.subject = evolve(start.subject, slow_disks=True)
-    stepper.machine = GroupMachine(start.machine.driver.with_slow_disks(), start.subject.recorded)
+    stepper.machine = GroupMachine(start.machine.driver.with_slow_disks(), stepper.subject)
     with guarded(stepper.machine):
         stepper.moment = Moment(stepper.machine.initial())
     return stepper

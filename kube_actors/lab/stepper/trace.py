@@ -18,7 +18,8 @@ from kube_actors.serialization import (
     write_output,
 )
 
-VERSION: Final = 1
+VERSION: Final = 2
+"""In version 1, a message from a node to itself survives a crash of the node."""
 _CONVERTER: Final = StrictConverter(camel=True, omit_defaults=True)
 
 
@@ -50,15 +51,16 @@ class Trace:
             if not isinstance(document.value, dict) or "version" not in document.value:
                 raise document.error("expected a trace, with version, protocol, nodes and steps")
             version = document.value["version"]
-            if isinstance(version, int) and version != VERSION:
+            if isinstance(version, int) and not 1 <= version <= VERSION:
                 raise document.error(
-                    f"this release reads only version {VERSION}, not {version}", "version"
+                    f"this release reads only versions 1 to {VERSION}, not {version}", "version"
                 )
             file = document.convert(lambda value: _CONVERTER.read(_File, value))
         except InputError as error:
             raise LabError(str(error)) from error
         settings = (dict(file.options), file.mutant, file.slow_disks, file.recorded)
-        return cls(Subject(file.protocol, file.nodes, *settings), file.steps, document)
+        subject = Subject(file.protocol, file.nodes, *settings, has_local_messages=file.version > 1)
+        return cls(subject, file.steps, document)
 
     def error(self, index: int, problem: str) -> LabError:
         """Make an error about a step, counted from 0, with its file and line if it has them."""
@@ -71,7 +73,7 @@ class Trace:
         """Return the contents of the trace's file, which is JSON."""
         subject = self.subject
         file = _File(
-            version=VERSION,
+            version=VERSION if subject.has_local_messages else 1,
             protocol=subject.name,
             nodes=subject.nodes,
             options=dict(subject.options),

@@ -20,6 +20,8 @@ from kube_actors.consensus import (
     Status,
     check_effects,
     describe_error,
+    split_at_crash,
+    update_timers,
 )
 from kube_actors.lab.untimed.logs import check_compacted
 from kube_actors.lab.untimed.sources import Draws, WatchedEffects
@@ -29,7 +31,7 @@ WRITES_MAX = 10_000
 
 Input = tuple[Any, ...]
 """``("message", source, message)``, ``("timer", name)``, ``("request", request)``, ``("sync",)``,
-``("crash",)`` or ``("restart",)``."""
+``("crash",)`` or ``("restart",)``. The last two may add how many unfinished writes survive."""
 
 
 @frozen(eq=False)
@@ -119,7 +121,7 @@ class Driver:
     ) -> tuple[Process, Output]:
         """Return a process after an input, and its output. Raises LabError."""
         if given[0] in ("crash", "restart"):
-            process = evolve(process, node=None, timers=(), writes=())
+            process = _crashed(process, *given[1:])
             if given[0] == "crash":
                 return process, Output()
         self.draws.begin(process.id, process.nonces, draws)
@@ -129,8 +131,8 @@ class Driver:
         except LabError as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
         except USER_ERRORS as error:
-            down = evolve(process, node=None, timers=(), writes=())
-            return down, Output(error=f"node/{process.id} raised {describe_error(error)}")
+            problem = f"node/{process.id} raised {describe_error(error)}"
+            return _crashed(process), Output(error=problem)
 
     def key(self, process: Process) -> Hashable:
         """Return a key that is equal for processes that behave alike, their disks aside."""
@@ -147,7 +149,7 @@ class Driver:
             kind, *arguments = clone(node_input, {})
         except TypeError as error:
             raise LabError(f"cannot copy the node's state: {error}") from error
-        timers = set(process.timers)
+        timers = dict.fromkeys(process.timers)
         writes = list(pending)
         disk = list(process.disk)
         if kind == "restart":
@@ -155,7 +157,7 @@ class Driver:
             kind = "start"
             arguments = [clone(process.disk, {})]
         elif kind == "timer":
-            timers.discard(arguments[0])
+            timers.pop(arguments[0], None)
         output = Output()
         for _ in range(WRITES_MAX):
             if kind == "sync":
@@ -168,10 +170,7 @@ class Driver:
             (handler := getattr(node, f"on_{kind}"))(out, *arguments)
             check_effects(handler, out, self.ids)
             self._collect(out, output)
-            timers.update(out.timers)
-            timers.difference_update(
-                name for name, after_s in out.timers.items() if after_s is None
-            )
+            update_timers(timers, out.timers, _without_duration)
             writes += [(clone(record, {}), token) for record, token in out.writes]
             if self._slow_disks or not writes:
                 break
@@ -193,6 +192,17 @@ class Driver:
             replies = [reply for reply in out.replies if reply[0] not in output.rejections]
             output.replies += clone(replies, {})
         output.rejections += out.rejections
+
+
+def _crashed(process: Process, kept_count: int = 0) -> Process:
+    """Return a process that has only its disk, with some of its unfinished writes."""
+    kept, _ = split_at_crash(process.writes, kept_count)
+    disk = (*process.disk, *(record for record, _ in kept))
+    return evolve(process, node=None, timers=(), writes=(), disk=disk)
+
+
+def _without_duration(name: str, after_s: float) -> None:
+    """Start a timer of the untimed model, which may expire at any moment."""
 
 
 def request_of(given: Input) -> Request | None:

@@ -36,6 +36,8 @@ class Subject:
         mutant: The name of a mutant of ``kube_actors.raft`` to inject.
         slow_disks: Finishing a write is a step of its own, and a crash loses unfinished writes.
         recorded: The steps come from a seeded run. Nodes then begin down, and Raft keeps its ticks.
+        has_local_messages: False for a trace of version 1, in which a message to the sender itself
+            is treated like any other, and so survives a crash.
     """
 
     source: str | type[Node] | type[Model]
@@ -44,6 +46,7 @@ class Subject:
     mutant: str = ""
     slow_disks: bool = False
     recorded: bool = False
+    has_local_messages: bool = True
 
     @property
     def name(self) -> str:

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from random import Random
 from typing import Any
 
+from kube_actors.consensus import split_at_crash, surviving_counts
+
 
 class CorruptDisk(Exception):
     """A record is damaged, and not by a torn last write: this disk must not be used."""
@@ -51,12 +53,13 @@ class Disk:
         """Keep a share of the unfinished writes; return the numbers of parts kept and lost."""
         parts = [part for record, _ in self.pending for part in self.split(record, random)]
         self.pending.clear()
-        kept = min(int(share * (len(parts) + 1)), len(parts))
-        for part in parts[:kept]:
+        counts = surviving_counts(len(parts))
+        kept, lost = split_at_crash(parts, min(int(share * len(counts)), counts[-1]))
+        for part in kept:
             self.write(part)
-        if torn and kept < len(parts):
-            self.torn = parts[kept]
-        return kept, len(parts) - kept
+        if torn and lost:
+            self.torn = lost[0]
+        return len(kept), len(lost)
 
     def corrupt(self, position: float) -> None:
         """Damage the record at a relative position from 0 to 1, if there is any."""

@@ -13,6 +13,7 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors.consensus import is_local, is_lost_in_crash
 from kube_actors.links import HEALTHY, LinkQuality, either
 from kube_actors.simulation.protocol.events import EventQueue
 from kube_actors.simulation.protocol.states import Link
@@ -66,6 +67,7 @@ class Network:
         self.messages = 0
         self.fates: Counter[str] = Counter()
         self._arrivals_s: dict[Link, float] = {}
+        self._last_local_s = -1.0
         self._held: dict[Link, list[Packet]] = {}
         self._last_cut: dict[Link, list[Packet]] = {}
         self._history: deque[Packet] = deque(maxlen=_HISTORY_MAX)
@@ -78,7 +80,8 @@ class Network:
         events = self._events
         if self.watcher:
             self.watcher.on_sent(packet)
-        if source == target:
+        if is_local(source, target):
+            self._last_local_s = events.now_s
             events.after(0, self._arrive, packet)
             return
         if packet.original is None:
@@ -114,6 +117,18 @@ class Network:
         """Report that a message will not be delivered."""
         if self.watcher:
             self.watcher.on_dropped(packet, fate)
+
+    def on_crash(self, node: int) -> None:
+        """Drop the messages in flight that a node's crash loses."""
+        if self._last_local_s < self._events.now_s:
+            return  # Only local messages are lost, and they arrive at the time at which they leave.
+        lost = [link for link in self._links_in_use() if is_lost_in_crash(node, *link)]
+        for packet in self.take(lost, "", copy=False):
+            self.drop(packet, "lost")
+
+    def _links_in_use(self) -> set[Link]:
+        packets = (event[3][0] for event in self._events.heap if event[2] is self._arrive)
+        return {(packet.source, packet.target) for packet in packets}
 
     def redeliver(self, target: int, count: int, kind: str = "") -> None:
         """Send the latest messages to a node once more, or the latest of one kind."""

@@ -3,13 +3,14 @@
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from heapq import heappush
 from random import Random
 from typing import Any, Final
 
 from attrs import Factory, define
 
-from kube_actors.consensus import Effects, Handlers, Status
+from kube_actors.consensus import Effects, Handlers, Status, is_local, update_timers
 from kube_actors.faults import CrashInWrite, TornWrite
 from kube_actors.simulation.protocol.disk import CorruptDisk, Disk
 from kube_actors.simulation.protocol.events import EventQueue
@@ -31,6 +32,7 @@ class Host:
         node: None while it is down.
         enabled: False for a spare or a retired machine, which does not start.
         sync: The serial number of the sync in progress, or None.
+        is_sync_held: That sync is due, and waits for the end of a ``disk-hold``.
         backlog: The source, action and arguments of each input that waits for a pause to end.
         inbox: The current tick, and the number of messages that arrived in it.
         jumped_s: How far the clock has jumped ahead.
@@ -44,6 +46,7 @@ class Host:
     status: Status = Factory(Status)
     timers: "dict[str, Timer]" = Factory(dict)
     sync: int | None = None
+    is_sync_held: bool = False
     backlog: list[tuple[object, Callable[..., None], tuple[Any, ...]]] = Factory(list)
     backlog_max: int = sys.maxsize
     inbox: tuple[int, int] = (0, 0)
@@ -82,6 +85,9 @@ class Simulator(EventQueue, ABC):
         self.active: list[ActiveFault] = []
         self.watcher: Watcher | None = None
         self._out = Effects(random)
+        self._timer_starters = {
+            node: partial(self._start_timer, host) for node, host in self.hosts.items()
+        }
 
     @abstractmethod
     def create_node(self, host: Host) -> Handlers:
@@ -126,12 +132,7 @@ class Simulator(EventQueue, ABC):
                 self.network.send(Packet(host.id, target, message, self.now_s))
             out.sends = []
         if out.timers:
-            for name, after_s in out.timers.items():
-                if after_s is None:
-                    host.timers.pop(name, None)
-                else:  # ``set_timer`` inline: a third of all steps are ticks.
-                    timer = host.timers[name] = (self.now_s + after_s / host.state.rate, host, name)
-                    heappush(self.heap, (timer[0], next(self.serial), self._fire, (timer,)))
+            update_timers(host.timers, out.timers, self._timer_starters[host.id])
             out.timers.clear()
         if out.writes:
             host.disk.pending += out.writes
@@ -173,7 +174,7 @@ class Simulator(EventQueue, ABC):
             network.drop(packet, "cut")
         elif host.state.inbox_limit is not None and self._overflows(host, packet):
             network.drop(packet, "lost")
-        elif self.cpu_s and packet.source != packet.target:
+        elif self.cpu_s and not is_local(packet.source, packet.target):
             self._enqueue(host, self.deliver, packet)
         elif host.node is None or host.state.paused:
             self.deliver(host, packet)
@@ -182,7 +183,7 @@ class Simulator(EventQueue, ABC):
 
     def _overflows(self, host: Host, packet: Packet) -> bool:
         """Count an arrival, and return True if it exceeds the inbox limit of this tick."""
-        if packet.source == packet.target:
+        if is_local(packet.source, packet.target):
             return False
         tick = int(self.now_s / TICK_S)
         last_tick, arrivals = host.inbox
@@ -205,6 +206,12 @@ class Simulator(EventQueue, ABC):
         """Start or restart a timer, in true seconds."""
         timer = host.timers[name] = (self.now_s + after_s, host, name)
         heappush(self.heap, (timer[0], next(self.serial), self._fire, (timer,)))
+
+    def _start_timer(self, host: Host, name: str, after_s: float) -> Timer:
+        """Schedule the expiry of a timer, in seconds of the node's own clock."""
+        timer = (self.now_s + after_s / host.state.rate, host, name)
+        heappush(self.heap, (timer[0], next(self.serial), self._fire, (timer,)))
+        return timer
 
     def jump_clock(self, host: Host, ticks: int) -> None:
         """Move a clock ahead tick by tick, and fire the timers that become due."""
@@ -244,6 +251,8 @@ class Simulator(EventQueue, ABC):
             return
         if host.state.paused:
             host.backlog.append(("disk", self._end_sync, (host, sync, writes)))
+        elif host.state.disk_held:
+            host.is_sync_held = True
         elif host.state.disk_error:
             self.fail_sync(host)
         elif host.state.write_fault:
@@ -306,8 +315,10 @@ class Simulator(EventQueue, ABC):
         host.node = None
         host.timers = {}
         host.sync = None
+        host.is_sync_held = False
         kept, lost = host.disk.power_off(share, torn, self.random)
         self.on_crash(host, kept, lost)
+        self.network.on_crash(host.id)
         backlog = host.backlog
         host.backlog = []
         for _, action, arguments in backlog:
@@ -348,6 +359,9 @@ class Simulator(EventQueue, ABC):
                 self.stop(host)
             if old_state.paused and not host.state.paused:
                 self.resume(host)
+            if host.is_sync_held and not host.state.disk_held:
+                host.is_sync_held = False
+                self.after(0, self._end_sync, host, host.sync, len(host.disk.pending))
             if not (host.node or host.state.down):
                 self.after(0, self.start, host)
         if self.watcher:

@@ -38,6 +38,7 @@ class NodeState:
     down: bool = False
     paused: bool = False
     disk_delay_s: float = 0.0
+    disk_held: bool = False
     disk_error: str = ""
     write_fault: ActiveFault | None = None
     inbox_limit: int | None = None
@@ -80,6 +81,8 @@ def node_state(active_faults: Iterable[ActiveFault], node: int) -> NodeState:
                 state.write_fault = active
             case faults.Crash() | faults.DiskLoss() | faults.CrashInWrite():
                 state.down = True
+            case faults.DiskHold():
+                state.disk_held = True
             case faults.InboxLimit(capacity=limit):
                 if state.inbox_limit is None or limit < state.inbox_limit:
                     state.inbox_limit = limit

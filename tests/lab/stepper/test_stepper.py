@@ -180,7 +180,7 @@ def test_a_trace_file_runs_code_only_if_the_caller_names_it(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ({"version": 2}, "line 2: this release reads only version 1"),
+        ({"version": 3}, "line 2: this release reads only versions 1 to 2"),
         ({"nodes": "3"}, "line 4: nodes"),
         ({"colour": 1}, 'unknown field "colour"'),
         ({"steps": ["crash 1", "crash 1"]}, r"line 7: step 2 \(crash 1\): node 1 is down"),
