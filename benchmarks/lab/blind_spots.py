@@ -1,15 +1,20 @@
 """Which generated changes of correct protocols ``lab run`` and ``lab explore`` find by default.
 
-A change is wrong if either search fails on it. ``lab explore`` runs only on the changes that ``lab
-run`` passes, unless ``--search`` names it. The protocols take turns until ``--wrong`` changes are
-wrong. Each search runs in a process of its own, for up to a minute, so that takes more than an hour
-of CPU time. ``--results`` keeps the verdicts in a file, from which a later call goes on.
+A change is wrong if either search fails on it. The protocols take turns until ``--wrong`` changes
+are wrong, which takes more than an hour of CPU time. ``--results`` keeps the verdicts in a file,
+from which a later call goes on.
+
+Most of that time goes to harmless changes. So ``lab run`` is first stopped after ten seconds, then
+``lab explore`` runs, and only its finding earns ``lab run`` the full time. That leaves out changes
+which only a long ``lab run`` finds, and so can only lower the share of ``lab run``. ``--search``
+runs the named searches in full on every change instead.
 """
 
 import argparse
 import json
 import os
 import re
+import resource
 import signal
 import subprocess
 import sys
@@ -23,6 +28,7 @@ from benchmarks.lab.generated import PROTOCOLS, fresh_sample, tuning_sample
 
 ROOT = Path(__file__).parents[2]
 SEARCHES = {"run": ["run", "--jobs=1"], "explore": ["explore", "--trace=trace.json"]}
+BRIEF_RUN, BRIEF_CPU_S = "brief run", 10
 SAMPLES = {"fresh": fresh_sample, "tuning": tuning_sample}
 SOURCE = """
 import sys
@@ -41,7 +47,7 @@ def search(command: str, protocol: str, name: str) -> tuple[str, float]:
     with tempfile.TemporaryDirectory() as directory:
         source = SOURCE.format(root=str(ROOT), protocol=protocol, name=name)
         Path(directory, "changed.py").write_text(source, encoding="utf-8")
-        words = [sys.executable, "-u", "-m", "kube_actors", "lab", *SEARCHES[command]]
+        words = [sys.executable, "-u", "-m", "kube_actors", "lab", *SEARCHES[command.split()[-1]]]
         with subprocess.Popen(
             [*words, "changed.py:Changed"],
             cwd=directory,
@@ -49,6 +55,8 @@ def search(command: str, protocol: str, name: str) -> tuple[str, float]:
             stderr=subprocess.STDOUT,
             encoding="utf-8",
         ) as process:
+            if command == BRIEF_RUN:
+                resource.prlimit(process.pid, resource.RLIMIT_CPU, (BRIEF_CPU_S, BRIEF_CPU_S))
             lines, finding = [], None
             for line in process.stdout or ():
                 lines.append(line)
@@ -57,12 +65,16 @@ def search(command: str, protocol: str, name: str) -> tuple[str, float]:
                     break
             _, status, usage = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
-    if not finding and process.returncode not in (0, 3):  # With 3, `explore` has not decided.
+    passed = (0, -signal.SIGKILL) if command == BRIEF_RUN else (0, 3)  # 3: `explore` is undecided.
+    if not finding and process.returncode not in passed:
         raise SystemExit(f"{protocol}: {name}: lab {command} failed:\n{''.join(lines)}")
     return finding[0] if finding else "", usage.ru_utime + usage.ru_stime
 
 
 def rows(verdicts: dict[tuple[str, str, str], tuple[str, float]]) -> list[Row]:
+    # A brief run is the beginning of the default run, so its finding is also that run's.
+    brief = {key[1:]: each for key, each in verdicts.items() if key[0] == BRIEF_RUN and each[0]}
+    verdicts = verdicts | {("run", *change): verdict for change, verdict in brief.items()}
     wrong = {key[1:] for key, (finding, _) in verdicts.items() if finding}
     result = [Row("wrong", len(wrong), f"of {len({key[1:] for key in verdicts})} changes")]
     for command in SEARCHES:
@@ -104,10 +116,12 @@ def main() -> None:
 
     def judge(change: tuple[str, str]) -> None:
         wrong = {key[1:] for key, (finding, _) in verdicts.copy().items() if finding}
-        if len(wrong) < options.wrong and re.search(options.only, ": ".join(change)):
-            for command in options.searches or SEARCHES:
-                if measure(command, *change) and not options.searches:
-                    break
+        if len(wrong) >= options.wrong or not re.search(options.only, ": ".join(change)):
+            return
+        for command in options.searches or ():
+            measure(command, *change)
+        if not (options.searches or measure(BRIEF_RUN, *change)) and measure("explore", *change):
+            measure("run", *change)
 
     with ThreadPoolExecutor(options.jobs) as pool:
         list(pool.map(judge, sample))

@@ -164,6 +164,110 @@ def test_a_size_that_a_probe_rules_out_is_named_with_what_it_saw(node, words):
     assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
 
 
+class Majority(Server):
+    """The first node replies once a quorum has seen the request."""
+
+    def quorum(self):
+        return len(self.nodes) // 2 + 1
+
+    def serves(self):
+        return self.id == 1
+
+    def on_start(self, out, records):
+        super().on_start(out, records)
+        self.seen = {}
+
+    def on_durable(self, out, token):
+        result = self.execute(token)
+        for node in self.nodes:
+            out.send(node, ("see", token.id, result))
+
+    def on_message(self, out, source, message):
+        kind, request_id, result = message
+        if kind == "see":
+            out.send(source, ("seen", request_id, result))
+            return
+        self.seen[request_id] = self.seen.get(request_id, frozenset()) | {source}
+        if len(self.seen[request_id]) == self.quorum():
+            assert 2 * self.quorum() > len(self.nodes), "two quorums need not meet"
+            out.reply(request_id, result)
+
+
+class HalfOfFour(Majority):
+    def quorum(self):
+        return (len(self.nodes) + 1) // 2
+
+
+class OnlyOddSizes(HalfOfFour):
+    @classmethod
+    def validate(cls, nodes, options):
+        if len(nodes) % 2 == 0:
+            raise ValueError("it needs an odd number of nodes")
+
+
+class TwoServersOfFive(Server):
+    def serves(self):
+        return self.id % 4 == 1
+
+
+class AlwaysTwo(Majority):
+    def quorum(self):
+        return 2
+
+
+class AlwaysTwoAndSplitAtFive(Majority):
+    def serves(self):
+        return self.id % 4 == 1
+
+    def on_message(self, out, source, message):
+        if message[0] == "see":
+            out.send(source, ("seen", *message[1:]))
+        elif source != self.id:
+            out.reply(*message[1:])
+
+
+class RaisesWithoutAMajorityOfFive(Majority):
+    def on_durable(self, out, token):
+        super().on_durable(out, token)
+        unanswered = [each for each in self.seen.values() if len(each) == 2]
+        assert len(self.nodes) < 5 or len(unanswered) < 4
+
+
+@pytest.mark.parametrize(
+    ("node", "invariant", "nodes"),
+    [
+        (HalfOfFour, "exception", 4),
+        (TwoServersOfFive, "linearizability", 5),
+        (RaisesWithoutAMajorityOfFive, "exception", 5),
+    ],
+)
+def test_a_violation_with_only_one_of_the_larger_sizes_is_a_finding(node, invariant, nodes):
+    summary = seeded(node, seeds=1)
+    finding = summary.finding
+    assert (finding.violation.invariant, finding.trace.subject.nodes) == (invariant, nodes)
+    assert "`validate`" in summary.unchecked[0]
+    assert simulate(load_protocol(node), finding.seed, finding.schedule, Setup()).violation
+
+
+@pytest.mark.parametrize(
+    "node", [Majority, OnlyOddSizes, AlwaysTwo, AlwaysTwoAndSplitAtFive, SplitAtFive, RaisesAtFive]
+)
+def test_a_protocol_for_three_nodes_or_for_declared_sizes_passes(node):
+    assert seeded(node, seeds=1).finding is None
+
+
+def test_an_exception_while_the_protocol_is_measured_is_a_finding_if_its_faults_are_generated():
+    class RaisesAtRestart(load_protocol("multi-paxos").node):
+        def on_start(self, out, records):
+            super().on_start(out, records)
+            assert not records
+
+    summary = seeded(RaisesAtRestart, seeds=1)
+    assert (summary.seeds, summary.finding.violation.invariant) == (0, "exception")
+    summary = seeded(RaisesAtRestart, seeds=1, faults="none")
+    assert (summary.finding, "measured the protocol" in summary.unchecked[0]) == (None, True)
+
+
 def test_every_form_of_the_result_says_what_a_probe_saw(tmp_path):
     words = ["lab", "run", f"{__file__}:MixesKeys", "--runs=1", "--json", f"--report={tmp_path}"]
     result = CliRunner().invoke(main, words)
