@@ -1,7 +1,7 @@
 """``kube-actors lab compare``: run an experiment and write its results."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -12,9 +12,10 @@ from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.output_paths import check_outputs
 
 if TYPE_CHECKING:
-    from kube_actors.lab import Results
+    from kube_actors.lab import Results, Row
 
 _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
+_CLIENTS_SHOWN: Final = 3
 
 
 @click.command()
@@ -82,11 +83,14 @@ def _check_files(files: dict[str, Path | None]) -> None:
 
 
 def _print(results: "Results") -> bool:
-    """Print the table and the first violation of each row; return True if there is one."""
+    """Print the table, and each row's failing clients and first violation; True if it has one."""
     if results.title:
         echo(results.title, "")
     echo_report(results.to_table())
     echo("", f"{results.seeds:,} seeds per row; 95 % confidence intervals are in brackets")
+    for row in results.rows:
+        if row.failed_requests and any(client.answered for client in row.clients):
+            _print_failing_clients(row)
     violated = [row for row in results.rows if row.violations]
     for row in violated:
         seed, violation = next(iter(row.violations.items()))
@@ -95,3 +99,17 @@ def _print(results: "Results") -> bool:
             f"violation; seed {seed} violates {violation.invariant}: {violation.text}"
         )
     return bool(violated)
+
+
+def _print_failing_clients(row: "Row") -> None:
+    """Print one line with the counts of the clients that fared worst."""
+    failing = [pair for pair in enumerate(row.clients) if pair[1].failed or pair[1].unserved_runs]
+    failing.sort(key=lambda pair: pair[1].answered / (pair[1].ended or 1))
+    texts = [
+        f"client {number} has {client.answered:,} answered, {client.rejected:,} rejected, "
+        f"{client.unanswered:,} unanswered"
+        for number, client in failing[:_CLIENTS_SHOWN]
+    ]
+    if len(failing) > _CLIENTS_SHOWN:
+        texts.append(f"--json has {len(failing) - _CLIENTS_SHOWN:,} more")
+    echo(f"{', '.join(row.labels.values())}: {'; '.join(texts)}")

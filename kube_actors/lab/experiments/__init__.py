@@ -5,6 +5,7 @@ metric with a 95 % confidence interval over the seeds, as a table, CSV, JSON or 
 depend only on the experiment, never on the machine. ``shipped`` holds the built-in experiments.
 """
 
+from kube_actors.lab.experiments.client_counts import ClientCounts
 from kube_actors.lab.experiments.definition import SHIPPED, Experiment
 from kube_actors.lab.experiments.estimates import Estimate, mean, percentile, ratio
 from kube_actors.lab.experiments.measurement import compare, encoded_size
@@ -13,6 +14,7 @@ from kube_actors.lab.experiments.results import Results, Row
 
 __all__ = [
     "SHIPPED",
+    "ClientCounts",
     "Estimate",
     "Experiment",
     "Results",

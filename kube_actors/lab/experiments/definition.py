@@ -16,6 +16,7 @@ from kube_actors.campaign import parse_seeds
 from kube_actors.consensus import LabError, Protocol, load_protocol
 from kube_actors.faults import Entry, Schedule
 from kube_actors.lab.experiments.distributions import Distribution, distribution, latencies, number
+from kube_actors.lab.experiments.line_plots import VERSUS
 from kube_actors.lab.experiments.metrics import CLUSTER_METRICS, DEFAULT, find_metric
 from kube_actors.lab.experiments.regions import (
     check_matrix,
@@ -24,6 +25,7 @@ from kube_actors.lab.experiments.regions import (
     matrix_pairs,
 )
 from kube_actors.lab.randomized import ROUTES, Setup, check_fault
+from kube_actors.lab.randomized.setup import RATE_MAX
 from kube_actors.raft import RaftOptions
 from kube_actors.serialization import InputError, Malformed, read_document, shown
 
@@ -31,6 +33,7 @@ logger = logging.getLogger(__name__)
 
 FORMAT: Final = 1
 POINTS_MAX: Final = 1000
+ARRIVALS_MAX: Final = 1_000_000
 DEFAULT_STORE: Final = "default"
 """The value of ``protocol`` that stands for a cluster's own store, which is no lab protocol."""
 SHIPPED: Final = (
@@ -59,6 +62,7 @@ _SETTINGS: Final[Mapping[str, Any]] = {
     "cas": 0,
     "keys": 10,
     "think_ms": 0,
+    "rate_per_s": None,
     "timeout_ms": 1000,
     "faults": [],
     "fault_offset_ms": 0,
@@ -172,6 +176,17 @@ def _require_list(value: Any, path: str) -> Sequence[Any]:
     return value
 
 
+def _check_panel(name: Any, metrics: Sequence[str]) -> None:
+    possible = (*metrics, *PLOTTED_SAMPLES)
+    pair = name.split(VERSUS) if isinstance(name, str) else ()
+    if name not in possible and not (len(pair) == 2 and all(one in metrics for one in pair)):
+        raise Malformed(
+            "plot",
+            f"expected some of {', '.join(possible)}, or two of the metrics as "
+            f"METRIC{VERSUS}METRIC; got {shown(name)}",
+        )
+
+
 def _parse(data: Any, directory: Path, protocols: Sequence[str] = ()) -> Experiment:
     """Validate an experiment's data, and expand its sweep into one point per combination.
 
@@ -191,10 +206,8 @@ def _parse(data: Any, directory: Path, protocols: Sequence[str] = ()) -> Experim
     for index, name in enumerate(metrics):
         with _errors_at(f"metrics[{index}]"):
             find_metric(name)
-    possible = (*metrics, *PLOTTED_SAMPLES)
     for name in plot:
-        if name not in possible:
-            raise Malformed("plot", f"expected some of {', '.join(possible)}, got {shown(name)}")
+        _check_panel(name, metrics)
     base = _flatten_settings({name: value for name, value in data.items() if name in _SETTINGS}, "")
     sweep = _require_object(data.get("sweep", {}), "sweep")
     if protocols:
@@ -311,7 +324,7 @@ def _cluster(settings: _Settings, masters: int) -> ClusterSize | None:
     sizes = _require_object({} if given is True else given, path, ("nodes", "replicas"))
     if masters not in (1, 3, 5):
         raise Malformed(settings["nodes"][1], f"a cluster has 1, 3 or 5 masters, not {masters}")
-    for name in ("cpu_ms", "cas", "keys", "until_elected"):
+    for name in ("cpu_ms", "cas", "keys", "until_elected", "rate_per_s"):
         if settings[name][0] != _SETTINGS[name]:
             raise Malformed(settings[name][1], "it does not apply to a cluster: remove it")
     return ClusterSize(
@@ -428,6 +441,27 @@ def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -
             yield from check_selectors(entry.fault, settings["faults"][1], node_regions)
 
 
+def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:
+    """Return the arrival rate of an open loop, or 0 for a closed loop. Raises Malformed."""
+    rate, path = settings["rate_per_s"]
+    if rate is None:
+        return 0.0
+    rate_per_s = number(rate, path, 0.001, RATE_MAX, "")
+    if not clients:
+        raise Malformed(path, "the requests need a client to come from: set clients to 1 or more")
+    if settings["think_ms"][0] != 0:
+        raise Malformed(
+            settings["think_ms"][1], "with rate_per_s no client pauses: remove one of the two"
+        )
+    if (arrivals := rate_per_s * duration_s) > ARRIVALS_MAX:
+        raise Malformed(
+            path,
+            f"a run would have {arrivals:,.0f} requests, and the limit is {ARRIVALS_MAX:,}: "
+            "lower rate_per_s, warmup_s or duration_s",
+        )
+    return rate_per_s
+
+
 def _setup(settings: _Settings, duration_s: float) -> Setup:
     """Convert a point's settings to a ``Setup``, with latencies by region and times in seconds."""
     nodes, clients = _locations(settings)
@@ -458,4 +492,5 @@ def _setup(settings: _Settings, duration_s: float) -> Setup:
         route=route,
         regions=tuple(filter(None, nodes)),
         check=settings.flag("check"),
+        rate_per_s=_rate_per_s(settings, len(clients), duration_s),
     )

@@ -29,6 +29,7 @@ from kube_actors.cluster.faults import link_state, machine_of
 from kube_actors.consensus import LabError
 from kube_actors.faults import Fault, Pause, Schedule
 from kube_actors.invariants import Livelock, Violation
+from kube_actors.lab.experiments.client_counts import Attempt, Span
 from kube_actors.lab.experiments.definition import Point
 from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.member_probe import PROBE, MemberProbe
@@ -147,7 +148,7 @@ class _Run(ClusterRun[Sample | Violation]):
         """Those of the default store, which has no monitor."""
         self._disks = {master: _Disk() for master in self._masters}
         self._elections = ElectionTimer(point.setup.nodes, point.warmup_s or 1e-9)
-        self._replies: list[tuple[float, float]] = []
+        self._attempts: list[Attempt] = []
         self._created: list[str] = []
         self._running = [0]
         """The number of running pods after each start or stop."""
@@ -245,8 +246,8 @@ class _Run(ClusterRun[Sample | Violation]):
             "pods_max": max(self._running),
             "pod_starts": sum(map(int.__lt__, self._running, self._running[1:])),
         }
-        span = point.warmup_s, self._setup.duration_s, point.window_s
-        sample = summarize(self._replies, self._elections, *span, *self._traffic)
+        span = Span(point.warmup_s, self._setup.duration_s, point.window_s)
+        sample = summarize(self._attempts, self._elections, self._setup, span, *self._traffic)
         return evolve(sample, cluster=counts)
 
     def _observe(self) -> None:
@@ -309,16 +310,28 @@ class _Run(ClusterRun[Sample | Violation]):
             for sequence in count():
                 server = Address(f"apiserver/{self._choose_master(number, random)}")
                 client = Client(actor, [server], user="user", groups=("system:masters",))
-                name, sent_s = f"c{number}-{sequence}", self.now_s
-                with anyio.move_on_after(setup.timeout_s), suppress(StatusError, ActorError):
-                    if random.random() < setup.reads:
-                        await client.get("deployments", "web")
-                    else:
-                        kind = {"apiVersion": "v1", "kind": "ConfigMap"}
-                        await client.create(kind | {"metadata": {"name": name}})
-                        self._created.append(name)
-                    self._replies.append((self.now_s, sent_s))
+                attempt, outcome = Attempt(number, self.now_s), "timeout"
+                self._attempts.append(attempt)
+                with anyio.move_on_after(setup.timeout_s):
+                    is_read = random.random() < setup.reads
+                    outcome = await self._request(client, is_read, f"c{number}-{sequence}")
+                attempt.outcome, attempt.ended_s = outcome, self.now_s
                 await anyio.sleep(max(setup.think_s(random), _PAUSE_MIN_S))
+
+    async def _request(self, client: Client, is_read: bool, name: str) -> str:
+        """Get the Deployment or create a ConfigMap, and return the outcome of the attempt."""
+        try:
+            if is_read:
+                await client.get("deployments", "web")
+            else:
+                kind = {"apiVersion": "v1", "kind": "ConfigMap"}
+                await client.create(kind | {"metadata": {"name": name}})
+                self._created.append(name)
+        except StatusError:
+            return "rejected"
+        except ActorError:
+            return "timeout"
+        return "ok"
 
     def _choose_master(self, client: int, random: Random) -> int:
         setup, statuses = self._setup, self._members.statuses

@@ -1,5 +1,6 @@
 """Runs each combination of an experiment's settings with every seed, and measures the runs."""
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from enum import Enum
@@ -14,6 +15,7 @@ from kube_actors.campaign import Round, run_rounds
 from kube_actors.consensus import LabError, Protocol, Status
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violation
+from kube_actors.lab.experiments.client_counts import Attempt, Span, add_runs, describe_failures
 from kube_actors.lab.experiments.definition import (
     DEFAULT_STORE,
     PLOTTED_SAMPLES,
@@ -82,6 +84,7 @@ def compare(
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
     """Aggregate a point's runs. One with a violation is listed, and left out of the metrics."""
     samples = [run for run in measured.values() if isinstance(run, Sample)]
+    runs, is_open_loop = [sample.clients for sample in samples], bool(point.setup.rate_per_s)
     protocol, store = DEFAULT_STORE, "default store"
     if isinstance(point.protocol, Protocol):
         protocol, store = point.protocol.node.__name__, f"lab protocol {point.protocol.name}"
@@ -96,9 +99,11 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
         {
             name: note
             for name in (*experiment.metrics, *PLOTTED_SAMPLES)
-            if (note := explain_gap(name, samples))
+            if (note := explain_gap(name, samples, is_open_loop))
         },
         store if point.cluster else "",
+        add_runs(runs),
+        "; ".join(describe_failures(runs, is_open_loop)),
     )
 
 
@@ -177,13 +182,19 @@ class _Meter(Watcher):
     def sample(self, outcome: Outcome) -> Sample:
         """Return the measurements of the finished run."""
         point = self._point
-        span = point.warmup_s, min(self._simulation.end_s, point.setup.duration_s), point.window_s
-        replies = (
-            (operation.returned_s, operation.invoked_s)
+        setup = point.setup
+        span = Span(point.warmup_s, min(self._simulation.end_s, setup.duration_s), point.window_s)
+        attempts = (
+            Attempt(
+                operation.client,
+                operation.invoked_s,
+                operation.outcome,
+                math.inf if operation.returned_s is None else operation.returned_s,
+            )
             for operation in outcome.operations
-            if operation.outcome == "ok" and operation.returned_s is not None
+            if operation.client < setup.clients  # The others make the final reads.
         )
-        return summarize(replies, self._elections, *span, self._messages, self._bytes)
+        return summarize(attempts, self._elections, setup, span, self._messages, self._bytes)
 
 
 def encoded_size(value: Any) -> int:

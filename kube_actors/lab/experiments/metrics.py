@@ -2,14 +2,24 @@
 
 import math
 import re
+import statistics
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
 from attrs import Factory, evolve, frozen
 
+from kube_actors.lab.experiments.client_counts import (
+    Attempt,
+    ClientCounts,
+    Span,
+    count_requests,
+    describe_failures,
+    describe_unserved,
+)
 from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.estimates import Estimate, mean, percentile, ratio
+from kube_actors.lab.randomized import Setup
 
 
 @frozen
@@ -21,10 +31,11 @@ class Sample:
         replies: The number of replies.
         election: The milliseconds of each election; infinite if it never ended.
         duration_s: The measured time.
-        availability: The percentage of windows in which some request got a reply.
-        downtime_ms: The longest time in which none did.
+        availability: The percentage of windows that were available, averaged over the clients.
+        downtime_ms: The longest time in which no request got a reply.
         messages: The messages between nodes.
         bytes: Their size.
+        clients: What became of each client's requests.
         cluster: The ``CLUSTER_METRICS``; infinite if a value could not be measured.
     """
 
@@ -36,35 +47,44 @@ class Sample:
     downtime_ms: float
     messages: int
     bytes: int
+    clients: Sequence[ClientCounts]
     cluster: Mapping[str, float] = Factory(dict)
 
 
 def summarize(
-    successes: Iterable[tuple[float, float]],
+    attempts: Iterable[Attempt],
     elections: ElectionTimer,
-    begin_s: float,
-    end_s: float,
-    window_s: float,
+    setup: Setup,
+    span: Span,
     messages: int,
     size: int,
 ) -> Sample:
-    """Measure a span of a run. ``successes`` has when each reply came, and its request was sent."""
-    replies = sorted(reply for reply in successes if begin_s <= reply[0] <= end_s)
+    """Measure a span of a run, from all the requests of its clients."""
+    begin_s, end_s = span.begin_s, span.end_s
+    by_client: list[list[Attempt]] = [[] for _ in range(setup.clients)]
+    replies = []
+    for attempt in attempts:
+        if attempt.sent_s <= end_s:
+            by_client[attempt.client].append(attempt)
+        if attempt.outcome == "ok" and begin_s <= attempt.ended_s <= end_s:
+            replies.append((attempt.ended_s, attempt.sent_s))
+    replies.sort()
     latency = [1000 * (reply_s - sent_s) for reply_s, sent_s in replies if sent_s >= begin_s]
     # Replies that were on their way when the warm-up ended do not show that the group serves.
     times_s = [reply_s for reply_s, _ in replies] if latency else []
-    windows = max(round((end_s - begin_s) / window_s), 1)
-    served = {min(int((time_s - begin_s) / window_s), windows - 1) for time_s in times_s}
+    served = set(map(span.window, times_s))
+    clients = [count_requests(own, span, served, bool(setup.rate_per_s)) for own in by_client]
     return Sample(
         latency=latency,
         replies=len(times_s),
         election=elections.finish(max((sent_s for _, sent_s in replies), default=0)),
         duration_s=end_s - begin_s,
-        availability=100 * len(served) / windows,
+        availability=statistics.mean([client.availability for client in clients] or [0.0]),
         downtime_ms=1000
         * max(later - earlier for earlier, later in pairwise([begin_s, *times_s, end_s])),
         messages=messages,
         bytes=size,
+        clients=clients,
     )
 
 
@@ -108,6 +128,15 @@ def _of_cluster(name: str) -> Metric:
     return _quotient(lambda sample: sample.cluster[name], lambda _: 1)
 
 
+def _share_of_requests(count: Callable[[ClientCounts], int]) -> Metric:
+    return _at_most_100(
+        _quotient(
+            lambda sample: 100 * sum(map(count, sample.clients)),
+            lambda sample: sum(client.ended for client in sample.clients),
+        )
+    )
+
+
 def _completed(sample: Sample) -> int:
     return sample.replies
 
@@ -126,6 +155,8 @@ _METRICS: Final[Mapping[str, Metric]] = {
     "availability_%": _at_most_100(
         lambda samples: mean([sample.availability for sample in samples])
     ),
+    "rejected_%": _share_of_requests(lambda client: client.rejected),
+    "unanswered_%": _share_of_requests(lambda client: client.unanswered),
     "downtime_ms": lambda samples: mean([sample.downtime_ms for sample in samples]),
     "latency_ms": _quotient(lambda sample: sum(sample.latency), lambda sample: len(sample.latency)),
     "throughput_per_s": _quotient(_completed, lambda sample: sample.duration_s),
@@ -135,7 +166,7 @@ _METRICS: Final[Mapping[str, Metric]] = {
 }
 
 
-def explain_gap(name: str, samples: Sequence[Sample]) -> str:
+def explain_gap(name: str, samples: Sequence[Sample], is_open_loop: bool) -> str:
     """Say why a metric or a distribution lacks some or all of its data; "" if it lacks none."""
     if not samples:
         return "every run violated"
@@ -149,12 +180,18 @@ def explain_gap(name: str, samples: Sequence[Sample]) -> str:
         if unfinished == len(durations):
             return "never elected" if durations else "no election"
         return f"{unfinished} of {len(durations)} never elected" if unfinished else ""
-    if name.startswith("latency_") or name.endswith("_per_op"):
-        idle = sum(not sample.replies for sample in samples)
-        if idle == len(samples):
-            return "never served"
-        return f"{idle} of {len(samples)} never served" if idle else ""
-    return ""
+    runs = [sample.clients for sample in samples]
+    idle = sum(not sample.replies for sample in samples)
+    if name == "downtime_ms":  # A run without any reply is all downtime, and hides nothing.
+        hides_clients = describe_unserved([sample.clients for sample in samples if sample.replies])
+        return hides_clients and describe_unserved(runs)
+    if not (name.startswith("latency_") or name.endswith("_per_op")):
+        return ""
+    if idle == len(samples):
+        return "never served"
+    if idle:
+        return f"{idle} of {len(samples)} never served"
+    return next(iter(describe_failures(runs, is_open_loop)), "") if "latency" in name else ""
 
 
 def find_metric(name: object) -> Metric:

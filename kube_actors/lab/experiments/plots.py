@@ -1,4 +1,4 @@
-"""Draws estimates as bars with confidence intervals, and samples as cumulative distributions."""
+"""Lays out a figure of lines, bars with confidence intervals, and cumulative distributions."""
 
 import io
 import math
@@ -9,12 +9,14 @@ from typing import Any, Final
 
 from kube_actors._base.dependencies import require_extra
 from kube_actors.lab.experiments.estimates import Estimate
+from kube_actors.lab.experiments.line_plots import VERSUS, draw_lines, numeric_axis
 from kube_actors.lab.experiments.plot_files import METADATA, WIDTH_IN, write_plot
 from kube_actors.serialization import is_stream
 
 _POINTS_MAX: Final = 150
 _STYLE: Final = {
     "font.size": 9,
+    "pdf.fonttype": 42,  # Publishers refuse the default, Type 3.
     "svg.fonttype": "none",
     "svg.hashsalt": "lab",
     "text.parse_math": False,
@@ -31,41 +33,53 @@ def draw(
     title: str,
     axes: Sequence[str],
     labels: Sequence[Sequence[str]],
-    panels: Mapping[str, Sequence[Any]],
+    panels: Sequence[str],
+    data: Mapping[str, Sequence[Any]],
 ) -> None:
-    """Write a figure.
+    """Write a figure. Estimates are lines if an axis is numeric, and otherwise bars.
 
-    For each of ``labels``, a panel has an ``Estimate`` or sorted samples, and a note on gaps.
+    For each of ``labels``, ``data`` has an ``Estimate`` or sorted samples, and a note on gaps.
     """
     require_extra("plots", "a plot", "matplotlib")
-    parts = list(_parts(axes, labels, panels))
+    along = numeric_axis(axes, labels)
+    shown = {name: data[name.partition(VERSUS)[0]] for name in panels}
+    estimates = {name for name, values in shown.items() if isinstance(values[0][0], Estimate)}
+    lines = {name for name in estimates if along is not None or VERSUS in name}
+    parts = list(_parts(axes, labels, shown))
     columns = 2 if len(parts) == 4 else min(len(parts), 3)
     rows = math.ceil(len(parts) / columns)
-    bars = len(labels) if any(isinstance(values[0][0], Estimate) for *_, values in parts) else 0
+    bars = len(labels) if estimates - lines else 0
     with import_module("matplotlib").rc_context(_STYLE):
-        size = (WIDTH_IN, rows * max(2.8 if rows == 1 else 1.8, 0.2 * bars + 1.2))
+        height_in = max(2.8 if rows == 1 else 2.4 if lines else 1.8, 0.2 * bars + 1.2)
+        size = (WIDTH_IN, rows * height_in)
         figure = import_module("matplotlib.figure").Figure(size, layout="constrained")
         figure.suptitle(title)
         legend: dict[str, Any] = {}
         for index, (name, heading, panel_labels, values) in enumerate(parts):
             panel = figure.add_subplot(rows, columns, index + 1)
-            if isinstance(values[0][0], Estimate):
+            if name in lines:
+                legend |= draw_lines(panel, name, axes, labels, data)
+                continue
+            if name in estimates:
                 _bars(panel, name, labels, values, is_first=index % columns == 0)
                 panel.set_ylabel(axes[0] if index % columns == 0 else "")
             else:
                 _distributions(panel, name, panel_labels, values)
                 panel.set_title(heading, size=9)
-            if len(axes) > 1:
-                handles, texts = panel.get_legend_handles_labels()
+            handles, texts = panel.get_legend_handles_labels()
+            if len(axes) > 1 and not lines:
                 legend = dict(zip(texts, handles, strict=True))
-            elif not isinstance(values[0][0], Estimate):
-                panel.legend(title=axes[0], loc="center right")
+            elif handles:  # The colours of this panel are its own.
+                entries = dict(zip(texts, handles, strict=True))
+                heading = ", ".join(axes[1:] or axes)
+                panel.legend(entries.values(), entries, title=heading, loc="center right")
         if legend:
+            series = [axis for at, axis in enumerate(axes) if at != (along if lines else 0)]
             placement = {
                 "loc": "outside lower center",
                 "ncols": len(legend) if len(legend) <= 4 else 3,
             }
-            figure.legend(legend.values(), legend, title=", ".join(axes[1:]), **placement)
+            figure.legend(legend.values(), legend, title=", ".join(series), **placement)
         suffix = path.suffix[1:].lower() or "png"
         content = io.BytesIO()
         figure.savefig(content, format=suffix, metadata=METADATA.get(suffix))

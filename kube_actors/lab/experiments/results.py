@@ -11,8 +11,10 @@ from pathlib import Path
 from attrs import Factory, asdict, field, frozen
 
 from kube_actors.invariants import Violation
+from kube_actors.lab.experiments.client_counts import ClientCounts
 from kube_actors.lab.experiments.estimates import Estimate
 from kube_actors.lab.experiments.plots import draw
+from kube_actors.serialization import printable
 
 
 @frozen
@@ -26,6 +28,8 @@ class Row:
         violations: The violation of each seed that had one.
         notes: Why a metric or a distribution lacks data, such as ``never elected``.
         store: On a cluster, ``default store`` or ``lab protocol NAME``; otherwise empty.
+        clients: What became of each client's requests, over all runs without a violation.
+        failed_requests: A summary of the clients' failures; empty if they are negligible.
     """
 
     labels: Mapping[str, str]
@@ -34,6 +38,8 @@ class Row:
     violations: Mapping[int, Violation] = Factory(dict)
     notes: Mapping[str, str] = Factory(dict)
     store: str = ""
+    clients: Sequence[ClientCounts] = field(default=(), repr=False)
+    failed_requests: str = ""
 
 
 @frozen
@@ -48,16 +54,23 @@ class Results:
     rows: Sequence[Row]
     plotted: Sequence[str] = ()
 
-    def _store_column(self, text: str) -> list[str]:
-        """Return a cell of the last column, which only experiments on a cluster have."""
-        return [text] if any(row.store for row in self.rows) else []
+    def _text_columns(self, row: Row) -> dict[str, str]:
+        """Return a row's last cells by column. A column that is empty in every row is left out."""
+        columns = {"failed_requests": "failed_requests", "measured_on": "store"}
+        return {
+            column: getattr(row, name)
+            for column, name in columns.items()
+            if any(getattr(other, name) for other in self.rows)
+        }
 
     def to_table(self) -> str:
         """Return an aligned Markdown table with each value and its confidence interval."""
-        lines = [[*self.rows[0].labels, *self.rows[0].metrics, *self._store_column("measured_on")]]
+        first = self.rows[0]
+        lines = [[*map(printable, first.labels), *first.metrics, *self._text_columns(first)]]
         for row in self.rows:
-            cells = [_cell(value, row.notes.get(name, "-")) for name, value in row.metrics.items()]
-            lines.append([*row.labels.values(), *cells, *self._store_column(row.store or "-")])
+            cells = [_marked_cell(row, name) for name in row.metrics]
+            texts = [text or "-" for text in self._text_columns(row).values()]
+            lines.append([*map(printable, row.labels.values()), *cells, *texts])
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
         lines.insert(1, ["-" * width for width in widths])
         return "\n".join(f"| {' | '.join(map(str.ljust, line, widths))} |" for line in lines)
@@ -65,13 +78,14 @@ class Results:
     def to_csv(self) -> str:
         """Return CSV with the columns NAME, NAME_low and NAME_high for each metric.
 
-        On a cluster, the last column is ``measured_on``, the row's ``store``.
+        The column ``failed_requests`` follows if a row has some. On a cluster, the last column is
+        ``measured_on``, the row's ``store``.
         """
         text = io.StringIO()
         first = self.rows[0]
         writer = csv.writer(text, lineterminator="\n")
         columns = [name + suffix for name in first.metrics for suffix in ("", "_low", "_high")]
-        columns += self._store_column("measured_on")
+        columns += self._text_columns(first)
         writer.writerow(map(_escape_formula, [*first.labels, "seeds", "violations", *columns]))
         for row in self.rows:
             values = [
@@ -80,12 +94,12 @@ class Results:
                 for value in (metric.value, metric.low, metric.high)
             ]
             labels = map(_escape_formula, row.labels.values())
-            store = self._store_column(row.store)
-            writer.writerow([*labels, self.seeds, len(row.violations), *values, *store])
+            texts = self._text_columns(row).values()
+            writer.writerow([*labels, self.seeds, len(row.violations), *values, *texts])
         return text.getvalue()
 
     def to_json(self) -> str:
-        """Return JSON with each row's labels, metrics and violations."""
+        """Return JSON with each row's labels, metrics, violations and clients."""
         rows = [
             {
                 "labels": dict(row.labels),
@@ -95,6 +109,8 @@ class Results:
                     for seed, violation in row.violations.items()
                 ],
                 "notes": {name: note for name, note in row.notes.items() if name in row.metrics},
+                "failed_requests": row.failed_requests,
+                "clients": [asdict(client) for client in row.clients],
                 **({"store": row.store} if row.store else {}),
             }
             for row in self.rows
@@ -110,13 +126,23 @@ class Results:
             ValueError: matplotlib does not know the suffix.
         """
         labels = [list(row.labels.values()) for row in self.rows]
-        panels = {
+        first = self.rows[0]
+        data = {
             name: [
                 ({**row.samples, **row.metrics}[name], row.notes.get(name, "")) for row in self.rows
             ]
-            for name in self.plotted or self.rows[0].metrics
+            for name in (*first.samples, *first.metrics)
         }
-        draw(Path(path), self.title, list(self.rows[0].labels), labels, panels)
+        panels = list(dict.fromkeys(self.plotted or first.metrics))
+        draw(Path(path), self.title, list(first.labels), labels, panels, data)
+
+
+def _marked_cell(row: Row, name: str) -> str:
+    """Format a metric, and mark a value that leaves out failed requests or unserved clients."""
+    estimate = row.metrics[name]
+    is_partial = name.startswith(("latency_", "downtime_")) and name in row.notes
+    mark = " (partial)" if is_partial and estimate.value is not None else ""
+    return _cell(estimate, row.notes.get(name, "-")) + mark
 
 
 def _cell(estimate: Estimate, missing: str) -> str:

@@ -1,4 +1,8 @@
-"""Closed-loop clients: each sends a request, waits for its outcome or a timeout, and pauses."""
+"""The clients of a run.
+
+In a closed loop each client sends a request, waits for its outcome or a timeout, and pauses. In an
+open loop the requests arrive at a given rate.
+"""
 
 from collections.abc import Callable
 from random import Random
@@ -74,8 +78,13 @@ class Clients:
         self.operations: list[Operation] = []
         self.order: list[Operation] = []
         """Each operation once for its invocation and once more for its outcome."""
-        for client in range(setup.clients):
-            service.after(0, self._invoke, client)
+        if not setup.rate_per_s:
+            for client in range(setup.clients):
+                service.after(0, self._invoke, client)
+        elif setup.clients:
+            # With a stream of their own, the arrivals are the same under every protocol.
+            arrivals = Random(random.getrandbits(64))
+            service.after(arrivals.expovariate(setup.rate_per_s), self._arrive, arrivals)
 
     def answer(self, node: int, request_id: int, outcome: str, result: object) -> None:
         """Carry a node's reply or rejection to the client."""
@@ -164,14 +173,28 @@ class Clients:
         when = f"{self._settle_s:g} s after the faults and the load have ended"
         return Violation("convergence", f"{text}, {when}", self._service.now_s)
 
+    def _arrive(self, arrivals: Random) -> None:
+        """Send an open loop's next request, unless the final reads have begun."""
+        if self._final_deadline_s is not None:
+            return
+        setup = self._setup
+        self._service.after(arrivals.expovariate(setup.rate_per_s), self._arrive, arrivals)
+        client = arrivals.randrange(setup.clients)
+        if node := self._route(client):
+            self._generate(client, node)
+        elif not self._service.running():  # The request must count, so a stopped node gets it.
+            self._generate(client, client % setup.nodes + 1)
+
     def _invoke(self, client: int) -> None:
         """Generate and send a client's next request, unless the final reads have begun."""
         if self._final_deadline_s is not None:
             return
-        node = self._route(client)
-        if not node:
+        if node := self._route(client):
+            self._generate(client, node)
+        else:
             self._service.after(BACKOFF_S, self._invoke, client)
-            return
+
+    def _generate(self, client: int, node: int) -> None:
         request_id = len(self.operations) + 1
         generate = self._workload.generate
         request = _guarded(generate, self._random, request_id, client)
@@ -220,7 +243,7 @@ class Clients:
         return total_s + 1e-12 * ((node - client - 1) % self._setup.nodes)  # Spreads ties.
 
     def _complete(self, operation: Operation, outcome: str, result: object) -> None:
-        """Record an operation's outcome, and schedule its client's next request.
+        """Record an operation's outcome, and in a closed loop schedule its client's next request.
 
         Only the first outcome counts, since the timeout fires even after a reply.
         """
@@ -238,6 +261,8 @@ class Clients:
                 self._send_final(operation.client, operation.node, request, _DRAIN_STEP_S)
             return
         _guarded(self._workload.on_outcome, operation.client, request, OUTCOMES[outcome], result)
+        if self._setup.rate_per_s:
+            return
         pause_s = self._setup.think_s(self._random)
         if outcome == "rejected":
             pause_s = max(pause_s, BACKOFF_S)

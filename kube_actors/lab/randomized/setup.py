@@ -11,6 +11,7 @@ from kube_actors.serialization import checked_as
 
 ROUTES: Final = ("random", "nearest", "leader")
 NODES_MAX: Final = 64
+RATE_MAX: Final = 100_000
 
 
 def _long_tailed(random: Random, *_: int) -> float:
@@ -25,7 +26,7 @@ class Setup:
 
     Attributes:
         nodes: The number of nodes, which have the IDs 1, 2 and so on.
-        clients: The number of clients, from 0 on. Each has one request open at a time.
+        clients: The number of clients, from 0 on. In a closed loop each has one open request.
         duration_s: The simulated time.
         link_s: Draws the latency of a message from one node to another.
         disk_s: Draws the time of one sync on a node. Writes that arrive meanwhile share the next.
@@ -41,6 +42,8 @@ class Setup:
         regions: The region of each node, for selectors such as ``node[region=eu]``; or empty.
         check: Check agreement, linearizability and the protocol's invariants.
         workload: A name, ``file.py:Class`` or a ``Workload`` class; the protocol's own by default.
+        rate_per_s: Above 0, the loop is open: requests arrive at this rate in a Poisson process,
+            each at a random client, whatever the replies do. ``think_s`` is then unused.
 
     Raises:
         LabError: A value is out of range.
@@ -63,6 +66,7 @@ class Setup:
     regions: tuple[str, ...] = ()
     check: bool = True
     workload: str | type | None = None
+    rate_per_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
         ranges = {
@@ -74,6 +78,7 @@ class Setup:
             "reads": (0, 1),
             "cas": (0, 1),
             "timeout_s": (0.001, 1_000_000),
+            "rate_per_s": (0, RATE_MAX),
         }
         for name, (least, most) in ranges.items():
             value = getattr(self, name)
