@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
 _CLIENTS_SHOWN: Final = 3
+_SHARE_GAP_MIN: Final = 0.1
+"""Clients whose shares of answered requests are closer are described by the table alone."""
 
 
 @click.command()
@@ -89,7 +91,8 @@ def _print(results: "Results") -> bool:
     echo_report(results.to_table())
     echo("", f"{results.seeds:,} seeds per row; 95 % confidence intervals are in brackets")
     for row in results.rows:
-        if row.failed_requests and any(client.answered for client in row.clients):
+        shares = [client.answered / (client.ended or 1) for client in row.clients]
+        if row.failed_requests and max(shares) - min(shares) >= _SHARE_GAP_MIN:
             _print_failing_clients(row)
     violated = [row for row in results.rows if row.violations]
     for row in violated:
@@ -112,4 +115,5 @@ def _print_failing_clients(row: "Row") -> None:
     ]
     if len(failing) > _CLIENTS_SHOWN:
         texts.append(f"--json has {len(failing) - _CLIENTS_SHOWN:,} more")
-    echo(f"{', '.join(row.labels.values())}: {'; '.join(texts)}")
+    if texts:
+        echo(f"{', '.join(row.labels.values())}: {'; '.join(texts)}")

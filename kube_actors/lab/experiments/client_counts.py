@@ -147,22 +147,26 @@ def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
     return f"{bound}{max(unserved)} of {len(runs[0])} clients never served{when}"
 
 
-def describe_failures(runs: Sequence[Sequence[ClientCounts]], is_open_loop: bool) -> list[str]:
-    """List the failures of a row's clients, the gravest first; none if they are negligible."""
+def describe_failures(
+    runs: Sequence[Sequence[ClientCounts]], is_open_loop: bool, *, is_brief: bool = False
+) -> str:
+    """Describe a row's failures, or if ``is_brief`` the gravest; "" if they are negligible."""
     clients = add_runs(runs)
     if not clients:
-        return []
+        return ""
     availabilities = [client.availability for client in clients]
     gravest = describe_unserved(runs)
     if not gravest and max(availabilities) - min(availabilities) >= _AVAILABILITY_GAP_MIN:
         gravest = f"a client has {min(availabilities):.0f} % availability"
     percent_min = _FAILED_PERCENT_MIN[is_open_loop]
     if not gravest and all(100 * one.failed <= percent_min * one.ended for one in clients):
-        return []
+        return ""
     ended = sum(client.ended for client in clients)
     failed = {
         "rejected": sum(client.rejected for client in clients),
         "unanswered": sum(client.unanswered for client in clients),
     }
+    if is_brief:
+        return gravest or f"{100 * sum(failed.values()) / ended:.3g} % failed"
     shares = [f"{100 * count / ended:.3g} % {kind}" for kind, count in failed.items() if count]
-    return [text for text in (gravest, ", ".join(shares)) if text]
+    return "; ".join(filter(None, (gravest, ", ".join(shares))))

@@ -25,7 +25,6 @@ from kube_actors.lab.experiments.regions import (
     matrix_pairs,
 )
 from kube_actors.lab.randomized import ROUTES, Setup, check_fault
-from kube_actors.lab.randomized.setup import RATE_MAX
 from kube_actors.raft import RaftOptions
 from kube_actors.serialization import InputError, Malformed, read_document, shown
 
@@ -446,7 +445,7 @@ def _rate_per_s(settings: _Settings, clients: int, duration_s: float) -> float:
     rate, path = settings["rate_per_s"]
     if rate is None:
         return 0.0
-    rate_per_s = number(rate, path, 0.001, RATE_MAX, "")
+    rate_per_s = number(rate, path, 0.001, 100_000, "")
     if not clients:
         raise Malformed(path, "the requests need a client to come from: set clients to 1 or more")
     if settings["think_ms"][0] != 0:

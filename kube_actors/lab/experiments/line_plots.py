@@ -85,8 +85,7 @@ def draw_lines(
     for index, text in enumerate(dict.fromkeys(series)):
         rows = [row for row, other in enumerate(series) if other == text]
         points = [(xs[row], metrics[y_name][row]) for row in sorted(rows, key=numbers.__getitem__)]
-        style = {"color": f"C{index}", "marker": _MARKERS[index % len(_MARKERS)], "markersize": 4}
-        legend[text] = _line(panel, points, style, marks)
+        legend[text] = _line(panel, points, index, marks)
     if x_name:
         panel.set_xlim(left=0)
     else:
@@ -101,13 +100,15 @@ def draw_lines(
 
 
 def _line(
-    panel: Any, points: Sequence[tuple[Noted, Noted]], style: dict[str, Any], marks: dict[str, Any]
+    panel: Any, points: Sequence[tuple[Noted, Noted]], index: int, marks: dict[str, Any]
 ) -> Any:
     """Draw one series, and add the legend of its incomplete points to ``marks``.
 
     A point with a note is hollow, and a point whose interval lacks a bound has a question mark. A
-    point without a value breaks the line and gets a cross on the top edge, to show the failure.
+    point without a value breaks the line and gets a cross near the top edge, to show the failure.
     """
+    style = {"color": f"C{index}", "marker": _MARKERS[index % len(_MARKERS)], "markersize": 4}
+    height = 1 - 0.04 * (index % 5)  # Keeps the crosses of different series apart.
     pairs = [(x.value, y.value) for (x, _), (y, _) in points]
     columns = (
         [math.nan if at is None else at for at in column] for column in zip(*pairs, strict=True)
@@ -119,7 +120,7 @@ def _line(
         note = y_note or x_note
         if x.value is None or y.value is None:
             edge = {"transform": panel.get_xaxis_transform(), "clip_on": False}
-            panel.plot([x.value or 0], [1], marker="x", color=style["color"], **edge)
+            panel.plot([x.value or 0], [height], marker="x", color=style["color"], **edge)
             marks[f"no value: {_cause(note)}"] = proxy([], [], color="black", marker="x", ls="")
             continue
         if y.low != y.high:
@@ -160,7 +161,9 @@ def _scale_x(panel: Any, numbers: Sequence[float]) -> None:
 
 def _scale_y(panel: Any, name: str, values: Sequence[float]) -> None:
     is_time = name.endswith("_ms") and min(values, default=0) > 0
-    if is_time and max(values) >= _LOG_RATIO_MIN * min(values):
+    if not values:
+        panel.set_yticks([])
+    elif is_time and max(values) >= _LOG_RATIO_MIN * min(values):
         panel.set_yscale("log")
         panel.yaxis.set_major_formatter("{x:g}")
     else:

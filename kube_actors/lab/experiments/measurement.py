@@ -26,6 +26,7 @@ from kube_actors.lab.experiments.elections import ElectionTimer
 from kube_actors.lab.experiments.metrics import Sample, explain_gap, find_metric, summarize
 from kube_actors.lab.experiments.results import Results, Row
 from kube_actors.lab.randomized import Outcome, Packet, Simulation, Watcher, check_determinism
+from kube_actors.workloads import Undecided
 
 _AUDITED_S: Final = 0.5
 
@@ -103,7 +104,7 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
         },
         store if point.cluster else "",
         add_runs(runs),
-        "; ".join(describe_failures(runs, is_open_loop)),
+        describe_failures(runs, is_open_loop),
     )
 
 
@@ -124,7 +125,15 @@ def _measure(point: Point, seed: int, counts_bytes: bool) -> Sample | Violation:
     assert isinstance(point.protocol, Protocol)
     simulation = Simulation(point.protocol, seed, point.setup)
     meter = _Meter(simulation, point, counts_bytes)
-    outcome = simulation.run(schedule, meter)
+    try:
+        outcome = simulation.run(schedule, meter)
+    except Undecided:
+        if not point.setup.rate_per_s:
+            raise
+        raise LabError(
+            f"seed {seed} at rate_per_s {point.setup.rate_per_s:g}: too many requests overlap to "
+            "check the history: raise keys, or set check: false"
+        ) from None
     return outcome.violation or meter.sample(outcome)
 
 

@@ -191,7 +191,9 @@ def explain_gap(name: str, samples: Sequence[Sample], is_open_loop: bool) -> str
         return "never served"
     if idle:
         return f"{idle} of {len(samples)} never served"
-    return next(iter(describe_failures(runs, is_open_loop)), "") if "latency" in name else ""
+    if name.endswith("_per_op"):
+        return ""
+    return describe_failures(runs, is_open_loop, is_brief=True)
 
 
 def find_metric(name: object) -> Metric:

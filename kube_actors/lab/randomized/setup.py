@@ -11,7 +11,6 @@ from kube_actors.serialization import checked_as
 
 ROUTES: Final = ("random", "nearest", "leader")
 NODES_MAX: Final = 64
-RATE_MAX: Final = 100_000
 
 
 def _long_tailed(random: Random, *_: int) -> float:
@@ -78,7 +77,7 @@ class Setup:
             "reads": (0, 1),
             "cas": (0, 1),
             "timeout_s": (0.001, 1_000_000),
-            "rate_per_s": (0, RATE_MAX),
+            "rate_per_s": (0, 100_000),
         }
         for name, (least, most) in ranges.items():
             value = getattr(self, name)

@@ -113,7 +113,7 @@ def test_client_that_waits_for_half_of_the_run_has_half_the_availability() -> No
 def test_failure_in_only_some_runs_names_their_number() -> None:
     served, unserved = ClientCounts(500, 0, 0, 1, 0, 100), ClientCounts(0, 0, 1, 0, 1, 0)
     runs = [[served, unserved], *[[served, served]] * 19]
-    assert describe_failures(runs, False)[0] == "1 of 2 clients never served in 1 of 20 runs"
+    assert describe_failures(runs, False).startswith("1 of 2 clients never served in 1 of 20 runs")
 
 
 def test_command_prints_the_counts_of_failing_clients(tmp_path: Path) -> None:
@@ -148,6 +148,7 @@ def test_overload_shows_as_unanswered_requests_before_any_timeout() -> None:
     (row,) = run(Server, **QUEUE, rate_per_s=200, warmup_s=0, duration_s=10, timeout_ms=60_000).rows
     assert value(row, "throughput_per_s") == pytest.approx(100, rel=0.01)
     assert value(row, "unanswered_%") == pytest.approx(100 * 900 / 1900, abs=3)
+    assert row.notes["latency_ms"] == f"{value(row, 'unanswered_%'):.3g} % failed"
     assert value(row, "latency_ms") == pytest.approx(2500, rel=0.1)  # The mean of 0 to 5 s.
 
 
@@ -165,6 +166,12 @@ def test_overload_shows_as_unanswered_requests_before_any_timeout() -> None:
 def test_bad_open_loop_is_rejected(settings: dict[str, Any], message: str) -> None:
     with pytest.raises(LabError, match=message):
         run(Server, **settings)
+
+
+def test_history_too_hard_to_check_names_the_rate(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kube_actors.workloads.linearizable.CHECK_STEPS_MAX", 1)
+    with pytest.raises(LabError, match=r"rate_per_s 300: .* check: false"):
+        compare({**BASE, "protocol": "abd", "rate_per_s": 300, "keys": 1, "cas": 0})
 
 
 def test_numeric_axis_is_the_one_with_most_numbers() -> None:
