@@ -44,6 +44,11 @@ class RecordedEvent:
     Kinds with a meaning to reports: ``role`` (``text`` is follower, candidate or leader; ``data``
     has ``term``), ``commit`` (``data`` has ``index``), ``apply``, ``crash``, ``restart``,
     ``pause``, ``resume``, ``operation``, ``object``, ``note``. Others are shown as they are.
+
+    A ``write`` has ``ended_s`` and a ``fate``: ``durable``, ``kept`` (by a power loss, without
+    ``on_durable``), ``lost``, ``wiped`` (durable until the disk was lost) or ``unsynced``. ``lost``
+    names the records that a crash or a wipe took; a crash's has the time of the oldest write,
+    ``since_s``, and the number of ``outputs`` since: messages and replies, each an ``unsynced``.
     """
 
     step: int

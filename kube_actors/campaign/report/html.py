@@ -8,10 +8,20 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kube_actors.campaign.recording import FATES, Recording
+from kube_actors.campaign.report.opening import choose_opening
 from kube_actors.campaign.report.spans import commits, in_time, lanes_in_order, spans
 from kube_actors.campaign.report.templates import render_template
 
-SCRIPTS = ("data.js", "colours.js", "layout.js", "drawing.js", "timeline.js", "table.js", "page.js")
+SCRIPTS = (
+    "data.js",
+    "colours.js",
+    "layout.js",
+    "drawing.js",
+    "disks.js",
+    "timeline.js",
+    "table.js",
+    "page.js",
+)
 
 
 def render(
@@ -20,12 +30,16 @@ def render(
     title: str,
     command: str,
     logs: Mapping[str, Sequence[tuple[int, str, bool]]] | None = None,
+    opens_at_fault: bool = False,
 ) -> str:
     """Render a run as HTML. ``command`` is the command that replays it.
 
     ``logs`` has (index, entry, is committed) for a part of each node's log, to show as a grid.
+    With ``opens_at_fault``, the timeline opens at the faults that led to the violation.
     """
     payload = _payload(recording, title=title, command=command)
+    if opens_at_fault:
+        payload["opening"] = choose_opening(recording)
     if logs:
         payload["logs"] = list(logs.items())
     return render_template("run.html", title=title, scripts=SCRIPTS, data=payload)

@@ -23,6 +23,7 @@ _SIZES = {"nodes": "nodes", "clients": "clients", "keys": "keys", "duration": "d
 """The field of ``Setup`` for each option that a seed draws unless it is given."""
 _DEFAULT_CPU_S = 50.0
 _LINES_MAX = 20
+_LOSSES_MAX = 4
 _NO_REPLY = "no-reply"
 """The finding of a whole campaign, which no one run shows."""
 
@@ -189,6 +190,7 @@ def _print_finding(finding: "Counterexample") -> None:
     echo(*(f"  {entry}" for entry in (*setup, *shown)))
     if len(shown) < len(entries):
         echo(f"  These are the last {len(shown)} before the violation; its schedule has all.")
+    _print_losses(finding)
     echo("")
     if finding.is_variant:
         echo(f"This is a variant of seed {finding.seed}, so it repeats only with its schedule.")
@@ -214,6 +216,15 @@ def _print_finding(finding: "Counterexample") -> None:
         ]
         if any(parts):
             echo(f"node/{node}  {'  '.join(filter(None, parts))}")
+
+
+def _print_losses(finding: "Counterexample") -> None:
+    losses = [event for event in finding.replay.recording.events if event.kind == "lost"]
+    if losses:
+        part = f", the last {_LOSSES_MAX} of {len(losses)} times" * (len(losses) > _LOSSES_MAX)
+        echo(f"Records that were lost{part}:")
+    for loss in losses[-_LOSSES_MAX:]:
+        echo(f"  at {loss.time_s:.4f} s: {loss.lane} lost {loss.text}")
 
 
 def _save_finding(
@@ -247,7 +258,9 @@ def _save_finding(
     schedule = write_attachment(schedule, finding.schedule.to_text(), output_kinds.SCHEDULE)
     command = shlex.join([*words, "--schedule", str(schedule), "--shrink-time=0"])
     details, title = finding.replay, f"{protocol}, seed {finding.seed}"
-    text = html.render(details.recording, title=title, command=command, logs=details.logs())
+    text = html.render(
+        details.recording, title=title, command=command, logs=details.logs(), opens_at_fault=True
+    )
     page = write_attachment(page, text, output_kinds.PAGE)
     echo(f"Report: {page}", f"To replay it: {command}")
     return command

@@ -15,6 +15,7 @@ from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Outcome, Simulation
+from kube_actors.lab.randomized.write_log import WriteLog
 from kube_actors.lab.untimed import first_conflict, show_entry
 from kube_actors.simulation.protocol import ActiveFault, Packet, Watcher, message_kind
 
@@ -174,6 +175,7 @@ class _Recorder(Watcher):
         self._last_status: dict[int, tuple[str, int, int]] = {}
         self._windows: dict[ActiveFault, int] = {}
         self._paused: set[int] = set()
+        self._writes = WriteLog(recording)
         self.steps: list[str] = []
         recording.lane(*(f"node/{node}" for node in simulation.hosts), "clients")
 
@@ -206,6 +208,8 @@ class _Recorder(Watcher):
                 self._event(node, "restart")
         else:
             step = f"sync {node}"
+            self._writes.persist(self._simulation.now_s, node, "durable")
+        self._writes.add_effects(self._simulation.steps, self._simulation.now_s, node, out)
         self._sends_end = len(self._packets)
         step += f" clock={out.now_s!r}"
         if self._random.draws:
@@ -227,6 +231,7 @@ class _Recorder(Watcher):
         """Record a crash, as a ``power-loss`` step if some unsynced writes reached the disk."""
         self._last_status.pop(node, None)
         self._event(node, "crash")
+        self._writes.crash(self._simulation.steps, self._simulation.now_s, node)
         self.steps.append(
             f"power-loss {node} {self._persisted_records}"
             if self._persisted_records
@@ -236,9 +241,11 @@ class _Recorder(Watcher):
 
     def on_persisted(self, node: int, records: int) -> None:
         self._persisted_records = records
+        self._writes.persist(self._simulation.now_s, node, "kept", records)
 
     def on_erased(self, node: int, records: int) -> None:
         self.steps.append(f"lose-records {node} {records}")
+        self._writes.wipe(self._simulation.steps, self._simulation.now_s, node)
 
     def on_faults(self) -> None:
         """Record the faults that began or ended, and the nodes that paused or resumed."""
@@ -259,9 +266,10 @@ class _Recorder(Watcher):
         self._paused = paused
 
     def finish(self, outcome: Outcome) -> None:
-        """Add the clients' operations and the violation."""
+        """Add the writes, the clients' operations and the violation."""
         recording = self.recording
         end_s = self._simulation.now_s
+        self._writes.finish(end_s)
         for operation in outcome.operations:
             result = (
                 f"ok {operation.result}"

@@ -11,6 +11,14 @@ const MESSAGES = RUN.messages.map((m, id) => ({
 }));
 const LATENCY_MAX = MESSAGES.reduce((most, m) => Math.max(most, (m.end ?? m.begin) - m.begin), 0);
 const EVENTS = RUN.events.map(([step, time, lane, kind, text, data]) => ({step, time, lane, kind, text, data}));
+const WRITE_FATES = {
+  durable: "synced", wiped: "synced, then lost with the disk", kept: "kept by a power loss, without on_durable",
+  lost: "lost in a crash", unsynced: "unsynced at the end",
+};
+const isInterrupted = (write) => ["lost", "kept"].includes(write.data.fate);
+const isWrite = (e) => e.kind === "write" && e.data.fate in WRITE_FATES;
+const WRITES = EVENTS.filter(isWrite);
+const isLoss = (e) => WRITES.length > 0 && ["lost", "unsynced"].includes(e.kind);
 const SPANS = RUN.spans.map(([lane, kind, begin, end, text, term]) => ({lane, kind, begin, end, text, term}));
 const ROLES = SPANS.filter((span) => span.kind === "role");
 const LEADERS = ROLES.filter((span) => span.text === "leader");
@@ -51,7 +59,8 @@ const ITEMS = [];
 for (const e of EVENTS) {
   if (e.kind === "commit") continue;
   const term = e.data.term === undefined ? "" : ` (term ${e.data.term})`;
-  ITEMS.push({type: "event", time: e.time, lanes: [e.lane], kind: e.kind, text: e.text + term, of: e});
+  const fate = isWrite(e) ? `${e.data.fate} ` : "";
+  ITEMS.push({type: "event", time: e.time, lanes: [e.lane], kind: e.kind, text: fate + e.text + term, of: e, routine: isWrite(e) && !isInterrupted(e)});
 }
 for (const w of WINDOWS) {
   ITEMS.push({type: "fault", time: w.begin, lanes: w.lanes, kind: "fault", text: `${w.verb} ${w.text}`, of: w});
@@ -81,6 +90,12 @@ function describe(type, of) {
   if (type === "span") {
     const name = of.kind === "role" ? `${of.text}, term ${of.term}` : of.kind === "down" ? "down" : "paused";
     return [name, RUN.lanes[of.lane], `${seconds(of.begin)} – ${seconds(of.end)} (${lasting(of.end - of.begin)})`];
+  }
+  if (isWrite(of)) {
+    return [`write: ${WRITE_FATES[of.data.fate]}`, RUN.lanes[of.lane], of.text, `unsynced ${seconds(of.time)} – ${seconds(of.data.ended_s)}`, `step ${of.step}`];
+  }
+  if (isLoss(of)) {
+    return [of.kind === "lost" ? "lost" : "while a lost record was unsynced", RUN.lanes[of.lane], of.text, `step ${of.step}, ${seconds(of.time)}`];
   }
   const data = Object.entries(of.data).map(([name, value]) => `${name} ${value}`).join(", ");
   return [of.kind, RUN.lanes[of.lane], of.text, data, `step ${of.step}, ${seconds(of.time)}`];

@@ -37,6 +37,14 @@ function inView(begin, end) {
   return end >= VIEW.from && begin <= VIEW.to;
 }
 
+function drawEvenAxis(context) {
+  for (let at = VIEW.gutter + 0.5; at < VIEW.width; at += 95) {
+    context.fillStyle = INK.grid;
+    context.fillRect(at, AXIS - 4, 1, ROWS.height - AXIS);
+    label(context, `${timeAt(at).toFixed(4)} s`, at + 4, AXIS / 2 + 1, 80, INK.faint, "11px system-ui, sans-serif");
+  }
+}
+
 function drawAxis(context) {
   const span = VIEW.to - VIEW.from;
   const rough = span / Math.max(2, (VIEW.width - VIEW.gutter) / 95);
@@ -165,7 +173,7 @@ function drawMarks(context) {
   const from = firstFrom(EVENTS, VIEW.from, "time"), to = firstFrom(EVENTS, VIEW.to, "time");
   for (let i = from; i < to; i += 1) {
     const event = EVENTS[i];
-    if (event.kind === "role" || event.data.returned_s !== undefined) continue;
+    if (event.kind === "role" || event.data.returned_s !== undefined || isWrite(event) || isLoss(event)) continue;
     const row = ROWS.lanes[event.lane], at = x(event.time);
     if (event.kind === "commit") {
       context.fillStyle = INK.faint;
@@ -317,6 +325,7 @@ function drawNames(context) {
   if (ROWS.wideFaults) name("faults", ROWS.wideFaults.y + (ROWS.wideFaults.tracks * TRACK) / 2 - 1, INK.fault);
   for (const row of ROWS.lanes) {
     name(row.name, row.middle, INK.ink, laneFont(context, row.name));
+    if (row.disk) name("disk", row.disk + 4);
     DRAWN.lanes += 1;
   }
 }

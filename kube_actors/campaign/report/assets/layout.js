@@ -1,6 +1,6 @@
 // Where everything stands: rows are laid out once, time is mapped by the view.
 
-const AXIS = 24, STRIP = 24, CHART = 46, TRACK = 15, BAND = 20, GAP = 9, OPERATION = 5;
+const AXIS = 24, STRIP = 24, CHART = 46, TRACK = 15, BAND = 20, GAP = 9, OPERATION = 5, DISK = 22;
 
 // Put intervals that overlap into different tracks; instants get some room for their label.
 function intoTracks(items, room, most = 8) {
@@ -48,6 +48,11 @@ function layOut() {
     const row = {name, lane, y, faults, tracks, operations, shaded, band: y + GAP + tracks * TRACK, body};
     row.middle = row.band + body / 2;
     row.height = GAP * 2 + tracks * TRACK + body;
+    row.losses = EVENTS.filter((e) => e.lane === lane && isLoss(e));
+    if (WRITES.some((e) => e.lane === lane)) {
+      row.disk = row.band + body + 6;
+      row.height += DISK;
+    }
     y += row.height;
     rows.lanes.push(row);
   });
@@ -56,7 +61,38 @@ function layOut() {
 }
 
 const ROWS = layOut();
-const VIEW = {from: 0, to: VIEW_MAX, width: 800, gutter: 100};
+const VIEW = {from: 0, to: VIEW_MAX, width: 800, gutter: 100, even: false};
+
+// Messages come in bursts. The even scale bounds the width of each gap between two happenings.
+function evenScale() {
+  const latencies = MESSAGES.filter((m) => m.end > m.begin).map((m) => m.end - m.begin).sort((a, b) => a - b);
+  const unit = latencies[latencies.length >> 1] ?? END / 100;
+  const times = [0, VIEW_MAX, ...EVENTS.map((e) => e.time), ...VIOLATIONS.map((v) => v.time), ...MESSAGES.flatMap((m) => [m.begin, m.end ?? 0])];
+  let place = 0;
+  return [...new Set(times)].sort((a, b) => a - b).map((time, i, all) => {
+    if (i) place += Math.max(0.5, Math.min((time - all[i - 1]) / unit, 2));
+    return {time, place};
+  });
+}
+
+const KNOTS = RUN.opening ? evenScale() : [];
+
+function convert(value, from, to) {
+  if (!VIEW.even) return value;
+  const i = Math.max(1, Math.min(KNOTS.length - 1, firstFrom(KNOTS, value, from))), a = KNOTS[i - 1], b = KNOTS[i];
+  return a[to] + ((value - a[from]) / (b[from] - a[from])) * (b[to] - a[to]);
+}
+
+// How far across a view a time is, from 0 to 1, and the reverse.
+function shareOf(time, view = VIEW) {
+  const [at, from, to] = [time, view.from, view.to].map((each) => convert(each, "time", "place"));
+  return (at - from) / (to - from);
+}
+
+function timeOf(share, view = VIEW) {
+  const from = convert(view.from, "time", "place"), to = convert(view.to, "time", "place");
+  return convert(from + share * (to - from), "place", "time");
+}
 
 // As wide as the longest name, within reason.
 function gutterFor(context, width) {
@@ -66,9 +102,9 @@ function gutterFor(context, width) {
 }
 
 function x(time) {
-  return VIEW.gutter + ((time - VIEW.from) / (VIEW.to - VIEW.from)) * (VIEW.width - VIEW.gutter);
+  return VIEW.gutter + shareOf(time) * (VIEW.width - VIEW.gutter);
 }
 
 function timeAt(pixel) {
-  return VIEW.from + ((pixel - VIEW.gutter) / (VIEW.width - VIEW.gutter)) * (VIEW.to - VIEW.from);
+  return timeOf((pixel - VIEW.gutter) / (VIEW.width - VIEW.gutter));
 }

@@ -94,6 +94,27 @@ function jump(violation) {
   showAllIfFew();
 }
 
+// The margin before the fault shows what the fault interrupted.
+function showOpening() {
+  const [begin, end] = RUN.opening, place = (time) => convert(time, "time", "place");
+  VIEW.even = true;
+  const from = convert(place(begin) - 8, "place", "time"), to = convert(place(end) + 1.5, "place", "time");
+  look(Math.max(0, from), Math.min(VIEW_MAX, to));
+  showAllIfFew();
+  scrollTo(begin, null);
+}
+
+function offerOpening() {
+  byId("opening").hidden = false;
+  byId("to-fault").textContent = `show ${RUN.opening[2]}`;
+  byId("to-fault").addEventListener("click", showOpening);
+  byId("to-all").addEventListener("click", showWholeRun);
+  byId("even").addEventListener("change", () => {
+    VIEW.even = byId("even").checked;
+    redraw();
+  });
+}
+
 const CLOSE_UP_MAX = 600;
 let refreshKinds = () => {};
 
@@ -184,6 +205,7 @@ function offerLegend() {
     ...(ROWS.lanes.some((row) => row.operations.length) ? [
       ["request answered", (c) => { c.fillStyle = INK.accent; c.fillRect(0, 5, 26, 4); }],
       ["refused, or never answered", (c) => { c.fillStyle = INK.fault; c.fillRect(0, 5, 26, 4); }]] : []),
+    ...diskSwatches(),
     ["lost message", (c) => { c.strokeStyle = kindColour(0); c.beginPath(); c.moveTo(2, 1); c.lineTo(13, 7); c.stroke(); cross(c, [0, 0, 14, 7], 0.9); }],
   ];
   byId("legend").replaceChildren(...swatches.map(([text, paint]) => {
@@ -191,7 +213,7 @@ function offerLegend() {
     item.append(canvas, text);
     byId("legend").append(item);
     const context = size(canvas, 13), keep = {...VIEW};
-    Object.assign(VIEW, {gutter: 0, width: 26, from: 0, to: 1});
+    Object.assign(VIEW, {gutter: 0, width: 26, from: 0, to: 1, even: false});
     paint(context);
     Object.assign(VIEW, keep);
     return item;
@@ -222,8 +244,8 @@ function listenToPointer() {
     const [px] = place(event);
     if (px < VIEW.gutter) return;
     event.preventDefault();
-    const span = VIEW.to - VIEW.from, sideways = event.shiftKey ? event.deltaY : event.deltaX;
-    if (Math.abs(sideways) > Math.abs(event.shiftKey ? 0 : event.deltaY)) look(VIEW.from + (sideways / 900) * span, VIEW.to + (sideways / 900) * span);
+    const sideways = event.shiftKey ? event.deltaY : event.deltaX;
+    if (Math.abs(sideways) > Math.abs(event.shiftKey ? 0 : event.deltaY)) pan(sideways / 900);
     else zoom(Math.exp(event.deltaY * 0.0016), timeAt(px));
   }, {passive: false});
   DIAGRAM.addEventListener("pointerdown", (event) => {
@@ -240,8 +262,7 @@ function listenToPointer() {
     if (!drag.moved) return;
     tip.hidden = true;
     DIAGRAM.classList.add("dragging");
-    const shift = (away / (VIEW.width - VIEW.gutter)) * (drag.to - drag.from);
-    look(drag.from - shift, drag.to - shift);
+    pan(-away / (VIEW.width - VIEW.gutter), drag);
   });
   DIAGRAM.addEventListener("pointerup", (event) => {
     DIAGRAM.classList.remove("dragging");
@@ -270,10 +291,9 @@ function listenToPointer() {
 }
 
 function listenToKeys() {
-  const pan = (part) => look(VIEW.from + part * (VIEW.to - VIEW.from), VIEW.to + part * (VIEW.to - VIEW.from));
   const keys = {
     ArrowLeft: () => pan(-0.15), ArrowRight: () => pan(0.15), "+": () => zoom(0.6), "=": () => zoom(0.6),
-    "-": () => zoom(1.6), 0: () => look(0, VIEW_MAX), v: () => VIOLATIONS.length && jump(VIOLATIONS[0]), Escape: () => hold(null),
+    "-": () => zoom(1.6), 0: showWholeRun, v: () => VIOLATIONS.length && jump(VIOLATIONS[0]), Escape: () => hold(null),
   };
   document.addEventListener("keydown", (event) => {
     if (event.target.matches?.("input, select") || event.ctrlKey || event.metaKey || event.altKey) return;
@@ -285,7 +305,7 @@ function listenToKeys() {
   });
   byId("in").addEventListener("click", () => zoom(0.5));
   byId("out").addEventListener("click", () => zoom(2));
-  byId("fit").addEventListener("click", () => look(0, VIEW_MAX));
+  byId("fit").addEventListener("click", showWholeRun);
 }
 
 readColours();
@@ -304,5 +324,11 @@ look(Number(HASH.get("from") ?? 0), Number(HASH.get("to") ?? VIEW_MAX));
 draw();
 offerLegend();
 if (VIOLATIONS.length) scrollTo(VIOLATIONS[0].time, VIOLATIONS[0]);
-const opensAtConflict = !HASH.has("from") && !HASH.has("to") && !HASH.has("messages") && document.querySelector("#logs .conflict");
-if ((HASH.has("jump") || opensAtConflict) && VIOLATIONS.length) jump(VIOLATIONS[0]);
+const hasOwnView = HASH.has("from") || HASH.has("to") || HASH.has("messages");
+const opensAtConflict = !hasOwnView && document.querySelector("#logs .conflict");
+if (RUN.opening) offerOpening();
+if (RUN.opening && !hasOwnView && !HASH.has("jump")) {
+  showOpening();
+  draw();
+  DIAGRAM.parentElement.scrollIntoView({block: "nearest"});
+} else if ((HASH.has("jump") || opensAtConflict) && VIOLATIONS.length) jump(VIOLATIONS[0]);

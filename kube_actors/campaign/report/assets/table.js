@@ -15,7 +15,7 @@ function option(value, text) {
 function prepareFilters() {
   BY_LANE.append(option("", "every lane"), ...RUN.lanes.map((name, lane) => option(String(lane), name)));
   const kinds = [...new Set(ITEMS.map((item) => item.kind))].sort();
-  BY_KIND.append(option("!message", "without messages"), option("", "every kind"), ...kinds.map((kind) => option(kind, kind)));
+  BY_KIND.append(option("!message", WRITES.length ? "without messages and synced writes" : "without messages"), option("", "every kind"), ...kinds.map((kind) => option(kind, kind)));
   for (const input of [BY_LANE, BY_KIND, BY_TEXT]) input.addEventListener("input", list);
   PANE.addEventListener("scroll", fillRows, {passive: true});
   list();
@@ -25,7 +25,7 @@ function list() {
   const lane = BY_LANE.value === "" ? -1 : Number(BY_LANE.value), kind = BY_KIND.value, text = BY_TEXT.value.toLowerCase();
   LISTED = ITEMS.filter((item) =>
     (lane < 0 || item.lanes.includes(lane)) &&
-    (kind === "" || (kind === "!message" ? item.type !== "message" : item.kind === kind)) &&
+    (kind === "" || (kind === "!message" ? item.type !== "message" && !item.routine : item.kind === kind)) &&
     (text === "" || `${item.kind} ${item.text}`.toLowerCase().includes(text)));
   SPACE.style.height = `${LISTED.length * ROW}px`;
   document.getElementById("count").textContent = `${LISTED.length.toLocaleString("en")} of ${ITEMS.length.toLocaleString("en")}`;
@@ -40,7 +40,7 @@ function fillRows() {
 
 function rowOf(item, place) {
   const row = document.createElement("div");
-  row.className = `row ${item.type}${HELD && HELD.of === item.of ? " held" : ""}`;
+  row.className = `row ${item.type}${isLoss(item.of) ? " loss" : ""}${HELD && HELD.of === item.of ? " held" : ""}`;
   row.style.top = `${place * ROW}px`;
   const time = document.createElement("time"), kind = document.createElement("b"), text = document.createElement("span");
   time.textContent = item.time.toFixed(4);

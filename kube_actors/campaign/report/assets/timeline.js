@@ -3,7 +3,7 @@
 const DIAGRAM = document.getElementById("diagram");
 const OVERVIEW = document.getElementById("overview");
 const SHOWN = new Set();
-const SHOWN_MAX = 6000;
+const SHOWN_MAX = 6000, NAMED_MAX = 120;
 let HELD = null, POINTED = null, QUEUED = false;
 
 function size(canvas, height) {
@@ -54,13 +54,14 @@ function drawMessages(context) {
   context.clip();
   const byKind = new Map();
   for (const m of messages) {
-    const key = `${m.kind} ${m.fate === "duplicate"}`;
+    const key = `${m.kind} ${m.fate === "duplicate"} ${precedesLoss(m)}`;
     if (!byKind.has(key)) byKind.set(key, []);
     byKind.get(key).push(m);
   }
   for (const group of byKind.values()) {
-    context.strokeStyle = context.fillStyle = kindColour(group[0].kind, alpha);
-    context.lineWidth = messages.length > 400 ? 1 : 1.4;
+    const alarms = precedesLoss(group[0]);
+    context.strokeStyle = context.fillStyle = alarms ? INK.bad : kindColour(group[0].kind, alpha);
+    context.lineWidth = alarms ? 2.2 : messages.length > 400 ? 1 : 1.4;
     context.setLineDash(group[0].fate === "duplicate" ? [4, 3] : []);
     context.beginPath();
     for (const m of group) {
@@ -73,9 +74,24 @@ function drawMessages(context) {
     if (messages.length < 900) for (const m of group) if (m.end !== null) arrowHead(context, line(m));
   }
   for (const m of messages) if (m.end === null) cross(context, line(m), messages.length > 900 ? 0.6 : 1);
+  if (RUN.opening && messages.length <= NAMED_MAX) nameMessages(context, messages);
   context.restore();
   DRAWN.messages = messages.length;
   DRAWN.list = messages;
+}
+
+// Write its kind beside the start of each arrow that has room for it.
+function nameMessages(context, messages) {
+  const taken = [], font = "10.5px system-ui, sans-serif";
+  context.font = font;
+  for (const m of [...messages.filter(precedesLoss), ...messages]) {
+    const [x1, y1, x2, y2] = line(m), text = RUN.kinds[m.kind], down = y2 > y1;
+    const y = y1 + (down ? (ROWS.lanes[m.source].disk ? DISK : 0) + 12 : -9);
+    const left = x1 + (x2 - x1) * Math.min(1, (y - y1) / (y2 - y1)) + 4, right = left + context.measureText(text).width + 4;
+    if (taken.some((box) => box.left < right && left < box.right && Math.abs(box.y - y) < 11)) continue;
+    taken.push({left, right, y});
+    label(context, text, left, y, 140, precedesLoss(m) ? INK.bad : kindColour(m.kind), font, true);
+  }
 }
 
 function arrowHead(context, [x1, y1, x2, y2]) {
@@ -151,7 +167,7 @@ function draw() {
   QUEUED = false;
   VIEW.width = DIAGRAM.clientWidth;
   HITS = [];
-  DRAWN = {lanes: 0, windows: 0, messages: 0, violations: 0, hidden: 0};
+  DRAWN = {lanes: 0, windows: 0, messages: 0, violations: 0, hidden: 0, extra: {}};
   const context = size(DIAGRAM, ROWS.height);
   VIEW.gutter = gutterFor(context, VIEW.width);
   for (const row of ROWS.lanes) {
@@ -160,7 +176,7 @@ function draw() {
       context.fillRect(0, row.y, VIEW.width, row.height);
     }
   }
-  drawAxis(context);
+  if (VIEW.even) drawEvenAxis(context); else drawAxis(context);
   drawLeaders(context);
   drawCommits(context);
   for (const row of ROWS.lanes) {
@@ -171,13 +187,16 @@ function draw() {
   drawMessages(context);
   if (ROWS.wideFaults) drawFaults(context, ROWS.wideFaults.items, ROWS.wideFaults.y);
   for (const row of ROWS.lanes) drawFaults(context, row.faults, row.y + GAP - 4);
+  drawDisks(context);
   drawMarks(context);
   drawViolations(context);
   drawPointed(context);
   drawNames(context);
   drawOverview();
+  document.getElementById("even").checked = VIEW.even;
+  document.getElementById("range").textContent = `${seconds(VIEW.from)} – ${seconds(Math.min(VIEW.to, END))} of ${seconds(END)}`;
   const {lanes, windows, messages, violations, hidden} = DRAWN;
-  document.documentElement.dataset.drawn = JSON.stringify({lanes, windows, messages, violations, hidden, terms: new Set(ROLES.map((s) => s.term)).size});
+  document.documentElement.dataset.drawn = JSON.stringify({lanes, windows, messages, violations, hidden, ...DRAWN.extra, terms: new Set(ROLES.map((s) => s.term)).size});
 }
 
 function redraw() {
@@ -194,8 +213,18 @@ function look(from, to) {
   redraw();
 }
 
-function zoom(factor, around = (VIEW.from + VIEW.to) / 2) {
-  look(around - (around - VIEW.from) * factor, around + (VIEW.to - around) * factor);
+function zoom(factor, around = timeOf(0.5)) {
+  const share = shareOf(around);
+  look(timeOf(share - share * factor), timeOf(share + (1 - share) * factor));
+}
+
+function pan(part, view = VIEW) {
+  look(timeOf(part, view), timeOf(1 + part, view));
+}
+
+function showWholeRun() {
+  VIEW.even = false;
+  look(0, VIEW_MAX);
 }
 
 function lookAt(time) {

@@ -1,0 +1,53 @@
+"""Chooses the part of a run that explains its violation, at which the timeline opens."""
+
+from bisect import bisect_left, bisect_right
+from typing import Final, NamedTuple
+
+from kube_actors.campaign.recording import Recording
+
+_MESSAGES_MAX: Final = 200
+"""The most arrows that a reader can tell apart."""
+_MESSAGES_BEFORE: Final = 40
+_FAULTS_MAX: Final = 3
+
+
+class Opening(NamedTuple):
+    """An interval of a run, and a phrase that says what it holds."""
+
+    begin_s: float
+    end_s: float
+    caption: str
+
+
+def choose_opening(recording: Recording) -> Opening | None:
+    """Return the time from the decisive fault to the first violation, or None without a violation.
+
+    If that time has too many messages to read, only its beginning is returned.
+    """
+    if not recording.violations:
+        return None
+    end_s = min(violation.time_s for violation in recording.violations)
+    sent = sorted(message.sent_s for message in recording.messages if message.sent_s <= end_s)
+    legible_s = sent[-_MESSAGES_MAX] if len(sent) > _MESSAGES_MAX else 0.0
+    faults = {window.begin_s for window in recording.windows}
+    faults |= {event.time_s for event in recording.events if event.kind == "crash"}
+    last_faults = sorted(time_s for time_s in faults if time_s <= end_s)[-_FAULTS_MAX:]
+    losses = [event for event in recording.events if event.kind == "lost" and event.time_s <= end_s]
+    # An unsynced record of which nobody has heard is the least likely to matter.
+    if losses := [loss for loss in losses if loss.data.get("outputs") != 0] or losses:
+        fault_s = max(loss.time_s for loss in losses)
+        last = [loss for loss in losses if loss.time_s == fault_s]
+        begin_s = min(float(loss.data.get("since_s", fault_s)) for loss in last)
+        cause = f"the loss of records on {', '.join(dict.fromkeys(loss.lane for loss in last))}"
+    elif last_faults:
+        begin_s = fault_s = next(
+            (each for each in last_faults if each >= legible_s), max(last_faults)
+        )
+        cause = "the last fault" if fault_s == last_faults[-1] else "the last faults"
+    else:
+        begin_s = sent[-_MESSAGES_BEFORE] if len(sent) > _MESSAGES_BEFORE else 0.0
+        return Opening(begin_s, end_s, "the time before the violation")
+    limit = max(bisect_left(sent, begin_s) + _MESSAGES_MAX, bisect_right(sent, fault_s))
+    if limit < len(sent):
+        return Opening(begin_s, sent[limit], f"{cause}; the violation is at {end_s:.3f} s")
+    return Opening(begin_s, end_s, f"from {cause} to the violation")

@@ -1,0 +1,110 @@
+"""Follows each record that a node writes to its sync or its loss, for the recording of a run."""
+
+from collections import defaultdict, deque
+from typing import Final
+
+from attrs import define
+
+from kube_actors.campaign import Recording
+from kube_actors.consensus import USER_ERRORS, Effects
+from kube_actors.lab.untimed import show
+from kube_actors.simulation.protocol import message_kind
+
+_TEXT_MAX: Final = 160
+_RECORDS_NAMED: Final = 3
+
+
+@define
+class _Write:
+    """A written record; ``outputs_before`` counts the node's earlier sends and replies."""
+
+    step: int
+    time_s: float
+    node: int
+    text: str
+    outputs_before: int
+    fate: str = "unsynced"
+    ended_s: float | None = None
+
+
+class WriteLog:
+    """Adds ``write``, ``lost`` and ``unsynced`` events to a recording; see ``RecordedEvent``."""
+
+    def __init__(self, recording: Recording) -> None:
+        self._recording = recording
+        self._writes: list[_Write] = []
+        self._pending: defaultdict[int, deque[_Write]] = defaultdict(deque)
+        self._durable: defaultdict[int, list[_Write]] = defaultdict(list)
+        self._outputs: defaultdict[int, list[tuple[int, float, str]]] = defaultdict(list)
+
+    def add_effects(self, step: int, now_s: float, node: int, out: Effects) -> None:
+        """Note a handler's writes, and its messages and replies, which do not wait for them."""
+        outputs = self._outputs[node]
+        for record, _ in out.writes:
+            self._writes.append(_Write(step, now_s, node, _describe(record), len(outputs)))
+            self._pending[node].append(self._writes[-1])
+        if self._pending[node]:
+            texts = [f"replied to #{request}" for request, _ in out.replies]
+            texts += [
+                f"sent {message_kind(message)} to node/{target}"
+                for target, message in out.sends
+                if target != node
+            ]
+            outputs += [(step, now_s, text) for text in texts]
+
+    def persist(self, now_s: float, node: int, fate: str, count: int = 1) -> None:
+        """Note that a node's oldest unsynced records have reached its disk."""
+        for _ in range(count):
+            write = self._pending[node].popleft()
+            write.fate, write.ended_s = fate, now_s
+            self._durable[node].append(write)
+
+    def crash(self, step: int, now_s: float, node: int) -> None:
+        """Record the loss of a node's unsynced records, and what it sent while they were."""
+        if lost := list(self._pending.pop(node, ())):
+            outputs = self._outputs[node][lost[0].outputs_before :]
+            for write in lost:
+                write.fate, write.ended_s = "lost", now_s
+            for output_step, time_s, text in outputs:
+                self._recording.event(output_step, time_s, f"node/{node}", "unsynced", text)
+            remark = ""
+            if outputs:
+                more = f" and {len(outputs) - 1} more" if len(outputs) > 1 else ""
+                remark = f" after it {outputs[0][2]}{more}"
+            text = _summarize(lost, "unsynced record", remark)
+            data = {"since_s": lost[0].time_s, "outputs": len(outputs)}
+            self._recording.event(step, now_s, f"node/{node}", "lost", text, **data)
+
+    def wipe(self, step: int, now_s: float, node: int) -> None:
+        """Record the loss of a node's durable records."""
+        if lost := self._durable.pop(node, None):
+            for write in lost:
+                write.fate = "wiped"
+            text = f"its disk with {_summarize(lost, 'record')}"
+            self._recording.event(step, now_s, f"node/{node}", "lost", text)
+
+    def finish(self, end_s: float) -> None:
+        """Record every write, now that its fate is known."""
+        for write in self._writes:
+            ended_s = end_s if write.ended_s is None else write.ended_s
+            place = (write.step, write.time_s, f"node/{write.node}")
+            self._recording.event(*place, "write", write.text, fate=write.fate, ended_s=ended_s)
+
+
+def _describe(record: object) -> str:
+    try:
+        return _shorten(show(record), _TEXT_MAX)
+    except USER_ERRORS:  # A broken ``__repr__`` must not hide the finding.
+        return type(record).__name__
+
+
+def _shorten(text: str, length: int) -> str:
+    return text if len(text) <= length else f"{text[: length - 1]}…"
+
+
+def _summarize(writes: list[_Write], noun: str, remark: str = "") -> str:
+    """Count the records, and name the newest."""
+    names = ["…"] * (len(writes) > _RECORDS_NAMED)
+    newest = writes[-_RECORDS_NAMED:]
+    names += [_shorten(write.text, _TEXT_MAX // len(newest)) for write in newest]
+    return f"{len(writes):,} {noun}{'s' * (len(writes) > 1)}{remark}: {', '.join(names)}"
