@@ -5,12 +5,13 @@ from itertools import pairwise
 from typing import Any, Final
 
 from kube_actors.lab.stepper import Moment, parse_step
+from kube_actors.lab.stepper_ui.disks import describe_writes
 
 _TEXT_MAX: Final = 300
 
 
 def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
-    """Return a column for each moment but the first, and an arrow for each message.
+    """Return a column for each moment but the first, an arrow for each message, and the writes.
 
     An arrow's ``sent`` and ``ended`` are step numbers. An earlier message counts as sent at the
     first moment, and is left out unless it arrives or is dropped.
@@ -50,4 +51,5 @@ def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
     for message, depth in list(sent.items()):
         if depth > moments[0].depth or not depth:
             add_arrow(message, "in-flight", None)
-    return {"first": moments[0].depth, "columns": columns, "arrows": arrows}
+    disks = describe_writes(moments)
+    return {"first": moments[0].depth, "columns": columns, "arrows": arrows, **disks}

@@ -14,6 +14,7 @@ from kube_actors.campaign.report import html
 from kube_actors.faults import Schedule
 from kube_actors.lab import Effects, Node, Setup, Status, Stepper, explore, load_protocol, replay
 from kube_actors.lab.stepper_ui import StepperServer
+from tests.lab.randomized.forgetful import Hasty
 from tests.programs import find_program
 
 TIMEOUT_MS = 120_000
@@ -69,6 +70,7 @@ def test_stepper_page_steps_branches_saves_and_escapes_markup_in_a_browser(
         partition_and_heal(page, serve)
         open_at_conflict(page, serve)
         show_a_counterexample(page, serve)
+        lose_a_record(page, serve)
         page.goto(serve(Stepper(Markup, 1)).url)
         page.locator(".inspect").click()
         for selector in ("#messages", "#logs", ".role", "#inspector", "#diagram"):
@@ -137,6 +139,18 @@ def open_at_conflict(page: Page, serve: Serve) -> None:
     page.goto("about:blank")
     page.set_content(html.render(run.recording, title="", command="", logs=run.logs()))
     check(page)
+
+
+def lose_a_record(page: Page, serve: Serve) -> None:
+    page.goto(serve(Stepper(Hasty, 2, slow_disks=True)).url)
+    for number, name in enumerate(("timeout write", "sync", "timeout write", "crash"), 1):
+        click(page, "#node-1", name, f"{number} of {number}")
+    for selector in (".write.durable", ".write.lost", ".arrow.early", ".loss"):
+        expect(page.locator(f"#diagram {selector}")).to_have_count(1)
+    expect(page.locator("#losses")).to_contain_text(
+        "4. node/1 lost 1 unsynced record: </script><img"
+    )
+    assert page.locator("img").count() == 0
 
 
 def save(page: Page, folder: Path) -> None:

@@ -115,6 +115,8 @@ function renderNetwork({ nodes, cut, diagram }) {
   $("heal").disabled = !cut.length;
   $("cut").textContent = cut.length ? `cut: ${cut.map((link) => link.join("–")).join(", ")}` : "";
   $("diagram").replaceChildren(...drawDiagram(diagram, nodes, (depth) => go(view.branch, depth)));
+  $("disks").hidden = !diagram.writes.length && !diagram.losses.length;
+  $("losses").replaceChildren(...diagram.losses.toReversed().map(({ depth, text }) => make("div", {}, `${depth}. ${text}`)));
   $("diagram").scrollLeft = $("diagram").scrollWidth;
 }
 
