@@ -25,11 +25,24 @@ TUTORIALS = (
     "lab.md",
 )
 """The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""
+LAB_GUIDES = (
+    "lab-step.md",
+    "lab-explore.md",
+    "lab-workloads.md",
+    "store-protocol.md",
+    "replicated.md",
+    "maelstrom.md",
+)
+PAGES = (*TUTORIALS, *LAB_GUIDES)
+"""The pages whose suggested and printed commands are run too."""
 PATH = (str(Path(sys.executable).parent), *SEARCH_PATH)
 _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 _NOTE = re.compile(r"|exit \d+|parse; .+")
-_SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")
-_READY = re.compile(r"export KUBECONFIG|is Ready|etcdctl")
+_SERVER = re.compile(r"kube-actors (up|master|node|store serve|lab serve|lab step(?!.* --print))\b")
+_READY = re.compile(r"export KUBECONFIG|is Ready|etcdctl|stepper: http| listens on ")
+_PRINTED = re.compile(r"^\s*\w[\w ,]*: (kube-actors .*)", re.MULTILINE)
+_LIVENESS_TRACES = ("announce.py:Announce --trace",)
+"""The stepper shows these traces' steps, but does not check an ``eventually`` property."""
 
 
 class Block(NamedTuple):
@@ -63,11 +76,15 @@ class Block(NamedTuple):
         return found
 
 
+def blocks_in(page: str, text: str) -> list[Block]:
+    return [Block(page, *found) for found in _BLOCK.findall(text)]
+
+
 def read_blocks() -> list[Block]:
     blocks = [
-        Block(page.name, *found)
+        block
         for page in (ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")))
-        for found in _BLOCK.findall(page.read_text(encoding="utf-8"))
+        for block in blocks_in(page.name, page.read_text(encoding="utf-8"))
     ]
     assert [each for each in blocks if not _NOTE.fullmatch(each.note)] == []
     return blocks
@@ -76,6 +93,23 @@ def read_blocks() -> list[Block]:
 def shows(output: str, line: str) -> bool:
     """Return whether the output contains the line; ``…`` matches anything."""
     return bool(re.search(".*".join(map(re.escape, line.strip().split("…"))), output))
+
+
+def printed_commands(output: str) -> list[str]:
+    """Return the commands that a finding tells its reader to run; each repeats the finding.
+
+    Those of ``chaos run`` are whole campaigns, which ``tests/cli/test_next_commands.py`` runs.
+    Of the two operators' replays, the slower, under Kopf, is left out.
+    """
+    found = []
+    for command in _PRINTED.findall(output):
+        if command.startswith("kube-actors lab step"):
+            found.append(f"{command} --print")
+        elif command.startswith("kube-actors lab run"):
+            found.append(f"{command} --shrink-time=0")
+        elif command.startswith("kube-actors test") and "kopf" not in command:
+            found.append(command)
+    return list(dict.fromkeys(found))
 
 
 class Terminal:
@@ -97,20 +131,27 @@ class Terminal:
         self._jobs: list[subprocess.Popen[bytes]] = []
         self._servers = ExitStack()
         self._logs = 0
+        self._output = ""
 
     def close(self) -> None:
         """Stop the servers that were started."""
         self._servers.close()
 
     def follow(self, block: Block) -> None:
-        """Run a block's commands, and check their exit codes and the output that is shown."""
+        """Run a block's commands and those that they print; check exit codes and shown output."""
         code = re.fullmatch(r"exit (\d+)", block.note)
         for number, (command, shown) in enumerate(block.commands, 1):
             last = number == len(block.commands)
             self.run(command, shown, int(code[1]) if code and last else 0)
+            for printed in printed_commands(self._output) if block.page in PAGES else ():
+                if any(trace in printed for trace in _LIVENESS_TRACES):
+                    self.run(printed, ["1. "])
+                else:
+                    self.run(printed, ["violat"] if " lab " in printed else [], 1)
 
     def run(self, command: str, shown: list[str], code: int = 0) -> None:
         """Run one command. A server is left running, and is ready before the next command."""
+        self._output = ""
         if re.match(r"cd |export |\w+=\"", command):
             self._state += f"{command}\n"
         elif re.fullmatch(r"(kill|wait)( %\d+)+", command):
@@ -144,7 +185,7 @@ class Terminal:
                 timeout=TIMEOUT_S,
                 check=False,
             )
-            output = f"{done.stdout}{done.stderr}"
+            output = self._output = f"{done.stdout}{done.stderr}"
             missing = [line for line in shown if not shows(output, line)]
             assert (done.returncode, missing) == (code, []), f"$ {command}\n{output}"
 

@@ -11,7 +11,8 @@ import click
 import pytest
 
 from kube_actors.cli import main
-from tests.examples.manual import PATH, TUTORIALS, Block, Terminal, read_blocks, shows
+from tests.examples.manual import LAB_GUIDES, PATH, TUTORIALS, Block, Terminal, read_blocks, shows
+from tests.examples.suggestions import follow_suggestions, suggestions_of
 from tests.fork_server import preloaded_programs
 
 BLOCKS = read_blocks()
@@ -118,7 +119,7 @@ def test_every_python_file_runs(page: str, tmp_path: Path, path: list[str]) -> N
 @pytest.mark.system("kubectl", "helm", "etcdctl", "curl")
 @pytest.mark.real_time
 @pytest.mark.parametrize(
-    "page", sorted({each.page for each in GUIDES if each.commands and each.runs})
+    "page", sorted({each.page for each in GUIDES if each.commands and each.runs} | {*LAB_GUIDES})
 )
 def test_a_page_runs_from_top_to_bottom(
     page: str, tmp_path: Path, shared_cluster: Path, path: list[str]
@@ -133,3 +134,4 @@ def test_a_page_runs_from_top_to_bottom(
         )
         for block in blocks:
             terminal.follow(block)
+        follow_suggestions(terminal, suggestions_of(page))

@@ -20,6 +20,7 @@ from pathlib import Path
 from tests.docker.base_images import import_databases, publish_python
 from tests.docker.engine import Engine, docker_engine
 from tests.examples.manual import ROOT, TUTORIALS, Block, Terminal, read_blocks
+from tests.examples.suggestions import follow_suggestions, suggestions_of
 from tests.ordinary_user import UID, as_user
 from tests.programs import INSTALL, find_program
 
@@ -95,7 +96,7 @@ def _start_engine(stack: ExitStack) -> Engine | None:
 
 
 def follow_page(blocks: list[Block], env: Path, engine: Engine | None) -> None:
-    """Run a page's commands in order, and each of its Python files that no command names."""
+    """Run a page's commands in order, each Python file that none names, and its suggestions."""
     commands = " ".join(command for block in blocks for command, _ in block.commands)
     with ExitStack() as stack:
         stack.enter_context(undoing_installs(env))
@@ -103,11 +104,16 @@ def follow_page(blocks: list[Block], env: Path, engine: Engine | None) -> None:
         terminal = stack.enter_context(closing(InstalledTerminal(directory, blocks, env)))
         if engine and any(map(_uses_docker, blocks)):
             terminal.use_docker(engine)
+        suggested = suggestions_of(blocks[0].page)
         for block in blocks:
             terminal.follow(block)
+            if block.language == "yaml":  # A CI step runs where the page has led the reader.
+                follow_suggestions(terminal, [each for each in suggested if each in block.text])
+                suggested = [each for each in suggested if each not in block.text]
             if block.language == "python" and block.file and block.file not in commands:
                 runner = "pytest" if block.file.startswith("test_") else "python"
                 terminal.run(f"{runner} {block.file}", [])
+        follow_suggestions(terminal, suggested)
 
 
 def main() -> None:

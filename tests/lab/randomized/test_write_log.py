@@ -103,7 +103,7 @@ def test_a_long_run_opens_at_its_lost_records() -> None:
         expect(page.locator("#diagram")).to_be_in_viewport(ratio=1)
         expect(page.locator(".row.loss").last).to_contain_text("<img src=x>")
         page.get_by_role("button", name="show the whole run").click()
-        expect(page.locator("#range")).to_contain_text("0.000 s – 500.5")  # noqa: RUF001
+        expect(page.locator("#range")).to_contain_text("0.000 s – 500.5")
         assert drawn("writes", "lost") == [2, 1]
         page.locator("#to-fault").click()
         expect(page.locator("#even")).to_be_checked()
