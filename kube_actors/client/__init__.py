@@ -60,7 +60,7 @@ from kube_actors.client.streaming import (
 from kube_actors.client.targets import ObjectTarget, find_target, split_target
 from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
 from kube_actors.client.transport import FailoverTransport, status_of
-from kube_actors.client.waiting import Conditions, wait_for
+from kube_actors.client.waiting import Conditions, accepts_condition_after_name, wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Event, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
@@ -94,6 +94,7 @@ __all__ = [
     "Event",
     "ObjectTarget",
     "OpenSession",
+    "accepts_condition_after_name",
     "apply_all",
     "find_target",
     "split_target",

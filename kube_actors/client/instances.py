@@ -11,7 +11,7 @@ from functools import reduce
 from typing import Any
 
 from kube_actors.api import Kind, Object, StatusError
-from kube_actors.api.apply.fields import union
+from kube_actors.api.apply import union
 from kube_actors.api.resource_classes import from_invalid_object, to_object
 from kube_actors.client.verbs import INSTANCE_MANAGER, Verbs
 

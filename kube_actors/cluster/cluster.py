@@ -25,8 +25,13 @@ from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.client import Client, Conditions, PodHandle, PodStreaming
-from kube_actors.client.waiting import accepts_condition_after_name
+from kube_actors.client import (
+    Client,
+    Conditions,
+    PodHandle,
+    PodStreaming,
+    accepts_condition_after_name,
+)
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.assembly import run_cluster
 from kube_actors.cluster.checks import Condition, always, eventually

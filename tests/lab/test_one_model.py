@@ -1,6 +1,7 @@
 """The drivers agree on what may happen to a message, a timer and a write, in both directions."""
 
 import json
+import re
 from collections import Counter
 from random import Random
 
@@ -145,6 +146,7 @@ def test_each_seeded_run_is_a_path_of_the_search_and_of_the_stepper(source, seed
     assert {given[0] for _, given, _ in watcher.inputs} >= {"message", "restart", "request"}
     stepper = Stepper(source, slow_disks=True, recorded=True)
     for step in replay(protocol, seed, schedule, setup).steps:
+        assert not re.match(r"drop (\d) \1 ", step)
         stepper.step(step)
     assert not stepper.moment.state.breaks_rules
     for processes in (follow_in_search(source, watcher.inputs), stepper.moment.state.processes):

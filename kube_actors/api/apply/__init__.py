@@ -7,6 +7,7 @@ semantics are structured-merge-diff's and the messages apimachinery's. Built-in 
 share one implementation, driven by their schemas.
 """
 
+from kube_actors.api.apply.fields import union
 from kube_actors.api.apply.ownership import Writer
 from kube_actors.api.apply.packing import packed, restamped, unpacked
 from kube_actors.api.apply.scaling import REPLICAS, SCALE, of_scale, of_workload
@@ -30,6 +31,7 @@ __all__ = [
     "rechecked",
     "restamped",
     "unconverted",
+    "union",
     "unpacked",
     "updated",
 ]

@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
-from kube_actors.consensus import Effects, LabError, Protocol, Request, Status, locate
+from kube_actors.consensus import Effects, LabError, Protocol, Request, Status, is_local, locate
 from kube_actors.faults import Schedule
 from kube_actors.lab.guards import SharedState
 from kube_actors.lab.randomized.overrides import overrides_of
@@ -305,6 +305,8 @@ class _Recorder(Watcher):
                 continue
             position = f"{packet.source} {packet.target} {link.index(packet) + 1}"
             steps[index] = [self.steps[index].format(position)]
+            if is_local(packet.source, packet.target) and self.steps[index].startswith("drop"):
+                steps[index] = []  # The step of its node's crash has lost it already.
             link.remove(packet)
             copies[packet] -= 1
             if copies[packet]:
@@ -315,7 +317,7 @@ class _Recorder(Watcher):
     def _record_fate(self, packet: Packet, fate: str) -> str:
         """Record the end of a message, and return the placeholder that ``trace`` fills in."""
         self._packets.append((len(self.steps), packet.original or packet, True))
-        if packet.source != packet.target:
+        if not is_local(packet.source, packet.target):
             ends = (f"node/{packet.source}", f"node/{packet.target}")
             step, now_s = self._simulation.steps, self._simulation.now_s
             received_s = None if fate in ("lost", "cut") else now_s
