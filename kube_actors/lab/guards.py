@@ -29,7 +29,10 @@ _ADVICE: Final = (
 
 
 class _Unset(Enum):
-    """The value of a variable that does not exist. A copy of an enum's member is that member."""
+    """The placeholder for the value of a variable that does not exist.
+
+    An enum is used because copying an enum member preserves its identity.
+    """
 
     VALUE = 0
 
@@ -38,7 +41,7 @@ _UNSET: Final = _Unset.VALUE
 
 
 class _Interrupt(BaseException):
-    """Ends a handler, even one that catches ``Exception`` in its loop."""
+    """Interrupts a handler, even if the handler catches ``Exception`` in its loop."""
 
 
 @contextmanager
@@ -126,10 +129,10 @@ class _Variable(NamedTuple):
 
 
 class SharedState:
-    """The first values of a protocol's global variables, class attributes and default arguments.
+    """The initial values of a protocol's globals, class attributes and default arguments.
 
-    A cache or a counter there is harmless. To tell it from state that nodes share, repeat the run
-    with a ``reset`` after each handler, and compare the effects.
+    A cache or a counter in such a variable is harmless. To distinguish it from state that nodes
+    share, repeat the run with a ``reset`` after each handler, and compare the effects.
     """
 
     def __init__(self, node: type[Node]) -> None:
@@ -139,7 +142,7 @@ class SharedState:
         self._resets: dict[_Variable, object] = {}
 
     def changed(self) -> list[_Variable]:
-        """Return the variables that no longer have their first value."""
+        """Return the variables that no longer have their initial value."""
         return [
             variable
             for variable in dict.fromkeys([*self._first, *_variables(self._node)])
@@ -168,7 +171,7 @@ class SharedState:
                 variable.set(value)
 
     def reset(self) -> None:
-        """Bind each variable that ``isolated`` has reset to a new copy of that value."""
+        """Set each variable that ``isolated`` manages back to a fresh copy of its value."""
         for variable, value in self._resets.items():
             variable.set(deepcopy(value))
 

@@ -229,7 +229,7 @@ async def connect(
         peers: As for ``serve``.
         tls: From ``mutual_tls``, with a certificate for ``name``.
         plain: Allow unencrypted, unauthenticated TCP beyond loopback.
-        name: This client's name, which no other may have; random by default.
+        name: This client's name, which must be unique; random by default.
 
     Yields:
         The client.

@@ -1,4 +1,4 @@
-"""The seeded and the exhaustive search agree on plain mistakes, and say what they leave out."""
+"""``lab run`` and ``lab explore`` agree on simple mistakes, and report what they did not check."""
 
 import json
 import sys
@@ -105,7 +105,7 @@ def seeded(node, seeds=12, **options):
     ("node", "is_correct"),
     [(Server, True), (SavesItsDict, True), (RepliesEarly, False), (SavesOnlyOnce, False)],
 )
-def test_both_searches_have_the_same_disk_by_default(node, is_correct):
+def test_run_and_explore_use_the_same_disk_model_by_default(node, is_correct):
     searched = explore(node, 1, deepen=True, walks=0, limits=Limits(states=60))
     walked = explore(node, 1, walks=100)
     summary = seeded(node, 4, setup=Setup(nodes=1, duration_s=1), faults="crash")
@@ -118,7 +118,7 @@ def test_both_searches_have_the_same_disk_by_default(node, is_correct):
             assert Stepper.replay(trace).violation.invariant == "linearizability"
 
 
-def test_a_search_whose_crashes_lose_no_write_says_so():
+def test_explore_warns_if_no_crash_could_lose_a_write():
     bounds = Bounds(timeouts=0, requests=2, crashes=1)
     assert "--slow-disks" in explore(RepliesEarly, 1, bounds=bounds).caveats[0]
     assert explore(Server, 1, bounds=bounds, slow_disks=True).caveats == ()
@@ -159,7 +159,7 @@ class MixesKeys(Server):
         (Server, None),
     ],
 )
-def test_a_size_that_a_probe_rules_out_is_named_with_what_it_saw(node, words):
+def test_warning_names_a_skipped_group_size_and_the_reason(node, words):
     sentences = seeded(node, seeds=1).unchecked
     assert [all(word in each for word in words) for each in sentences] == [True] * bool(words)
 
@@ -241,7 +241,7 @@ class RaisesWithoutAMajorityOfFive(Majority):
         (RaisesWithoutAMajorityOfFive, "exception", 5),
     ],
 )
-def test_a_violation_with_only_one_of_the_larger_sizes_is_a_finding(node, invariant, nodes):
+def test_violation_with_only_four_or_only_five_nodes_fails_the_run(node, invariant, nodes):
     summary = seeded(node, seeds=1)
     finding = summary.finding
     assert (finding.violation.invariant, finding.trace.subject.nodes) == (invariant, nodes)
@@ -256,7 +256,7 @@ def test_a_protocol_for_three_nodes_or_for_declared_sizes_passes(node):
     assert seeded(node, seeds=1).finding is None
 
 
-def test_an_exception_while_the_protocol_is_measured_is_a_finding_if_its_faults_are_generated():
+def test_exception_during_calibration_is_a_finding_if_its_faults_are_enabled():
     class RaisesAtRestart(load_protocol("multi-paxos").node):
         def on_start(self, out, records):
             super().on_start(out, records)
@@ -268,7 +268,7 @@ def test_an_exception_while_the_protocol_is_measured_is_a_finding_if_its_faults_
     assert (summary.finding, "measured the protocol" in summary.unchecked[0]) == (None, True)
 
 
-def test_every_form_of_the_result_says_what_a_probe_saw(tmp_path):
+def test_every_output_format_reports_a_violation_seen_by_a_probe(tmp_path):
     words = ["lab", "run", f"{__file__}:MixesKeys", "--runs=1", "--json", f"--report={tmp_path}"]
     result = CliRunner().invoke(main, words)
     (warning,) = json.loads(result.stdout)["warnings"]
@@ -284,7 +284,7 @@ class Silent(Node):
         pass
 
 
-def test_a_search_without_a_reply_is_no_pass():
+def test_a_search_in_which_no_request_gets_a_reply_does_not_pass():
     assert seeded(Silent, seeds=2).finding.violation.invariant == "no-reply"
     assert seeded(Silent, seeds=2, setup=Setup(clients=0)).finding is None
     assert not explore(Silent, bounds=Bounds(requests=1)).passed
@@ -302,7 +302,7 @@ class SetsOddTimer(Server):
         raise RuntimeError("it has expired")
 
 
-def test_both_searches_read_a_timer_alike():
+def test_run_and_explore_give_timers_the_same_meaning():
     def outcomes(after):
         options = {"after": after}
         yield run_seeds(load_protocol(SetsOddTimer, options), [0], shrink_s=0).finding
@@ -331,7 +331,7 @@ def test_multi_paxos_serves_while_two_leaders_cannot_hear_each_other():
     "change", ["self.log[0] = 'other'", "self.log[0], self.log[1] = self.log[1], self.log[0]"]
 )
 @pytest.mark.parametrize("length", [2, 500])
-def test_both_searches_report_a_committed_entry_that_changes(change, length):
+def test_run_and_explore_report_a_committed_entry_that_changes(change, length):
     class Rewrites(Server):
         def on_start(self, out, records):
             super().on_start(out, records)
@@ -389,13 +389,13 @@ def test_clients_send_only_the_listed_functions(functions):
     assert outcome.violation is None
 
 
-def test_a_workload_without_keys_gets_no_warning_about_them():
+def test_a_workload_without_keys_gets_no_warning_about_keys():
     setup = Setup(workload="g-set")
     assert calibrate(load_protocol("multi-paxos"), setup, ["keys"]).left_out == ()
 
 
 @pytest.mark.parametrize(("invariant", "excuse"), [("progress", "residual-cut"), ("agreement", "")])
-def test_a_control_run_that_violates_safety_excuses_nothing(invariant, excuse, monkeypatch):
+def test_unsafe_control_run_does_not_excuse_a_liveness_violation(invariant, excuse, monkeypatch):
     def ending(name):
         return Outcome(Violation(name, "", 10), (), {}, 0, 0)
 
@@ -404,7 +404,7 @@ def test_a_control_run_that_violates_safety_excuses_nothing(invariant, excuse, m
     assert promises.unpromised(load_protocol(Server), Setup(), stalled, 0.1) == excuse
 
 
-def test_both_searches_take_a_rejection_that_comes_before_a_reply():
+def test_run_and_explore_count_a_rejection_that_precedes_a_reply():
     class RejectsFirst(Server):
         def on_request(self, out, request):
             if request.function == "write":
@@ -415,7 +415,7 @@ def test_both_searches_take_a_rejection_that_comes_before_a_reply():
     assert seeded(RejectsFirst, setup=Setup(nodes=1)).finding is not None
 
 
-def test_explore_sends_a_declared_cas_in_walks_and_otherwise_says_that_it_did_not():
+def test_explore_sends_compare_and_set_in_walks_or_warns_that_it_sent_none():
     class Refuses(Server):
         functions = ("read", "write", "cas")
 
@@ -428,7 +428,7 @@ def test_explore_sends_a_declared_cas_in_walks_and_otherwise_says_that_it_did_no
     assert explore(correct, 1, walks=2).caveats == ()
 
 
-def test_some_seeds_without_a_leader_only_reorder_messages_under_many_reads():
+def test_some_seeds_of_a_leaderless_protocol_only_reorder_messages_and_read_often():
     protocol = load_protocol("abd")
     names = enabled_faults(protocol.node, ())
     swarm = Swarm(protocol.node, calibrate(protocol, Setup()), Setup(), names, ())

@@ -45,7 +45,7 @@ NETWORK_AND_PROCESS = ["kill", "pause", "partition", "duplicate", "reorder", "lo
 
 
 class Witness(Node):
-    """Uses each effect several times in one step, and remembers all its inputs in order."""
+    """Uses each kind of effect several times per step, and records all its inputs in order."""
 
     def on_start(self, out, records):
         self.seen = (records[-3:], len(records))
@@ -83,7 +83,7 @@ def hash_of(value):
 
 
 class Inputs(Watcher):
-    """Lists the inputs of a seeded run as the search names them. A crash counts at its restart."""
+    """Lists a seeded run's inputs in the search's terms; a crash is listed at its restart."""
 
     def __init__(self):
         self.inputs, self.kept, self.started = [], Counter(), set()
@@ -122,7 +122,7 @@ def follow_in_search(source, inputs):
 
 
 def harsh_schedule(seed, setup):
-    """Add crashes in the middle of syncs, and late copies, to a random schedule."""
+    """Add crashes in the middle of syncs, and late duplicates, to a random schedule."""
     random = Random(seed)
     faults = [PowerLoss, Kill, CrashInWrite, TornWrite, Pause, DiskHold]
     entries = [
@@ -173,7 +173,7 @@ class ScriptedRun(Simulation):
         self.advance(0)  # Starts the nodes; see ``run_events``.
 
     def run_events(self, limit=0):
-        """Run only what takes no time and is no choice: starts, and replies to clients."""
+        """Run the events that a trace does not choose: node starts, and replies to clients."""
         names = {"update_nodes", "start", "_complete"}
         names |= set() if self.slow_disks else {"_end_sync"}
         while events := [each for each in self.heap if each[2].__name__ in names]:
@@ -232,7 +232,7 @@ class ScriptedRun(Simulation):
 
 
 class Numberer(Node):
-    """Node 1 numbers the writes and passes each to itself, which is correct."""
+    """A correct protocol in which node 1 numbers the writes and sends each write to itself."""
 
     def on_start(self, out, records):
         self.version, self.value = max(records, default=(0, None))
@@ -260,7 +260,7 @@ class RepliesBeforeTheSync(Numberer):
 
 
 class WritesPairs(Numberer):
-    """Takes two writes of one handler for atomic."""
+    """Wrongly assumes that the two writes of a handler reach the disk atomically."""
 
     def on_start(self, out, records):
         super().on_start(out, [record for record in records if record != "begun"])
@@ -305,7 +305,7 @@ def test_no_search_loses_repeats_reorders_or_revives_a_message_to_oneself():
     assert (result.complete, explore(Numberer, 1, walks=60).violation) == (True, None)
 
 
-def test_the_search_tries_a_crash_that_keeps_writes_without_a_callback():
+def test_search_tries_a_crash_after_a_write_reaches_the_disk_but_before_on_durable():
     class Announces(Node):
         def on_start(self, out, records):
             self.has_record = bool(records)

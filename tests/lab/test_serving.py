@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 
 async def request_with_retries(client, *request):
-    """Ask the nodes in turn, as a client must that does not know the leader."""
+    """Ask the nodes in turn, like a client that does not know the leader."""
     with anyio.fail_after(120):
         while True:
             for node in (1, 2, 3):
@@ -88,7 +88,7 @@ class AnswersElsewhere(Node):
             out.reject(message.id)
 
 
-async def test_any_node_may_answer_and_its_clock_is_unix_time(tmp_path):
+async def test_any_served_node_may_reply_to_a_client_and_its_clock_is_unix_time(tmp_path):
     peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
     async with AsyncExitStack() as stack:
         for node in (1, 2, 3):

@@ -1,4 +1,4 @@
-"""A variable outside the nodes is an error only if it changes the run, wherever it is kept."""
+"""A global or class variable is an error only if its value changes the run."""
 
 from pathlib import Path
 
@@ -66,14 +66,14 @@ def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
 
 
 @pytest.mark.parametrize("passes", [seeded, searched, stepped])
-def test_variables_that_decide_nothing_are_allowed(write, passes) -> None:
+def test_shared_variables_that_affect_no_result_are_allowed(write, passes) -> None:
     starts, statements = zip(*HARMLESS.values(), strict=True)
     assert passes(write("; ".join(starts), "; ".join(statements)))
 
 
 @pytest.mark.parametrize("passes", [seeded, searched])
 @pytest.mark.parametrize("name", SHARED)
-def test_a_variable_that_decides_a_reply_is_an_error(write, name: str, passes) -> None:
+def test_shared_variable_that_affects_a_reply_is_an_error(write, name: str, passes) -> None:
     with pytest.raises(LabError, match=rf"mine.py:\d+: .*{name}"):
         passes(write("pass", SHARED[name]))
 

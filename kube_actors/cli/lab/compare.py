@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
 _CLIENTS_SHOWN: Final = 3
 _SHARE_GAP_MIN: Final = 0.1
-"""Clients whose shares of answered requests are closer are described by the table alone."""
+"""Counts are printed per client only if their shares of answered requests differ by this much."""
 
 
 @click.command()
@@ -66,7 +66,7 @@ def compare(
 
 
 def _check_files(files: dict[str, Path | None]) -> None:
-    """Reject what would otherwise fail only after all the runs."""
+    """Check the output files now, so that a mistake does not show only after all the runs."""
     from kube_actors._base.dependencies import require_extra
     from kube_actors.lab.experiments import replaceable_plot
     from kube_actors.serialization import output_kinds
@@ -85,7 +85,7 @@ def _check_files(files: dict[str, Path | None]) -> None:
 
 
 def _print(results: "Results") -> bool:
-    """Print the table, and each row's failing clients and first violation; True if it has one."""
+    """Print the table, failing clients and violations; return True if there is a violation."""
     if results.title:
         echo(results.title, "")
     echo_report(results.to_table())
@@ -114,6 +114,6 @@ def _print_failing_clients(row: "Row") -> None:
         for number, client in failing[:_CLIENTS_SHOWN]
     ]
     if len(failing) > _CLIENTS_SHOWN:
-        texts.append(f"--json has {len(failing) - _CLIENTS_SHOWN:,} more")
+        texts.append(f"{len(failing) - _CLIENTS_SHOWN:,} more clients are listed by --json")
     if texts:
         echo(f"{', '.join(row.labels.values())}: {'; '.join(texts)}")

@@ -33,11 +33,13 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 @_bound("requests", 1, "How many requests clients may send.")
 @_bound("crashes", 0, "How often a node may crash and restart.")
 @_bound("losses", 0, "How many messages may be lost.")
-@_bound("duplicates", 0, "How many messages may arrive once more.")
+@_bound("duplicates", 0, "How many messages may arrive twice.")
 @_bound("terms", None, "The highest term, view or round.")
 @_bound("clients", None, "How many requests may be open at once.")
 @click.option("--deepen", is_flag=True, help="Widen the given bounds until the time is used.")
-@click.option("--walks", type=click.IntRange(min=0), help="Take this many random walks instead.")
+@click.option(
+    "--walks", type=click.IntRange(min=0), help="Take this many random walks instead of searching."
+)
 @click.option("--seed", default=0, show_default=True, help="The seed of the random walks.")
 @click.option("--ordered", is_flag=True, help="Each link delivers in the order sent.")
 @click.option(
@@ -64,7 +66,7 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 @click.option(
     "--trace",
     type=UserPath(path_type=Path),
-    help="The file for a counterexample; by default a new one.",
+    help="The file for a counterexample; by default a new file.",
 )
 def explore(protocol: str, trace: Path | None, **given: Any) -> None:
     """Search every state of PROTOCOL, a name or file.py:Class, within bounds.

@@ -28,8 +28,8 @@ _ATTEMPTS_MIN = 20
     "-w",
     default="lin-kv",
     show_default=True,
-    help="Also echo, broadcast, g-set, g-counter, pn-counter, unique-ids, kafka, lock, "
-    "txn-list-append[/LEVEL], or file.py:Class.",
+    help="The workload: lin-kv, echo, broadcast, g-set, g-counter, pn-counter, unique-ids, "
+    "kafka, lock, txn-list-append[/LEVEL], or file.py:Class.",
 )
 @click.option("--seed", default=0, show_default=True, help="Decides the faults and the requests.")
 @click.option("--nodes", default=3, show_default=True, help="The number of nodes.")

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 TlsFiles = tuple[str, str, str] | None
 _FILE = click.Path(exists=True, dir_okay=False)
 _group_options = together(
-    click.option("--node", required=True, type=int, help="A position in --peers, from 1."),
+    click.option("--node", required=True, type=int, help="The node's position in --peers, from 1."),
     click.option("--peers", required=True, help="HOST:PORT of every node, with commas."),
     click.option("--tls", nargs=3, type=_FILE, metavar="CA CERT KEY", help="Use mutual TLS."),
     click.option("--plain", is_flag=True, help="Allow plain TCP beyond loopback."),

@@ -25,7 +25,7 @@ _DEFAULT_CPU_S = 50.0
 _LINES_MAX = 20
 _LOSSES_MAX = 4
 _NO_REPLY = "no-reply"
-"""The finding of a whole campaign, which no one run shows."""
+"""The finding that requests got no reply, which only a whole campaign can show."""
 
 
 @click.command()
@@ -168,7 +168,7 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
 
 
 def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
-    """Yield the reasons to doubt a pass, which every form of the result must have."""
+    """Yield the warnings that weaken a pass. Every output format must include them."""
     if clients == 0 and summary.evidence.checked <= {"exception"}:
         yield "without clients, invariants or a log, only exceptions were checked"
     yield from summary.unchecked

@@ -64,14 +64,14 @@ def resident_bytes() -> int:
 
 
 class BreadthFirst:
-    """One search. States are numbered in the order found, so their depth never decreases.
+    """A breadth-first search. States are numbered as they are found, so depth never decreases.
 
     Of an expanded state only the fingerprint, the parent's number and the position among the
     parent's steps are kept. ``path`` follows these positions from the first state again.
 
     Attributes:
         depth: The depth of the deepest state found.
-        violation: The number of the first state that violates an invariant, and how.
+        violation: The number of the first state that violates an invariant, with the violation.
         stall: The further steps from that state, if it violates an eventually property.
         examples: For each sometimes property, the number of the first state that has it.
     """
@@ -91,7 +91,7 @@ class BreadthFirst:
 
     @property
     def progress(self) -> Progress:
-        """How far the search has got."""
+        """The counts of states, the depth and the memory so far."""
         memory = max(0, resident_bytes() - self._memory_before)
         return Progress(len(self._parents), len(self._queue), self.depth, memory)
 

@@ -57,11 +57,12 @@ def covers(wide: Bounds, narrow: Bounds) -> bool:
 class Deepening:
     """Widens completed bounds by one step in each direction, and tries the cheapest first.
 
-    Each attempt has a budget of states. One that exceeds it is repeated later with a larger
-    budget, so that a direction in which the states explode does not starve the others.
+    Each attempt has a budget of states. An attempt that exceeds its budget is repeated later with a
+    larger budget, so that a direction in which the states explode does not starve the others.
 
-    A change of leader is never the cheapest, yet most bugs need one. So the first bounds that serve
-    requests get more timeouts out of turn, whenever those have cost no more than all other bounds.
+    Most bugs need a change of leader, which takes more timeouts and is never the cheapest
+    direction. So the number of timeouts is raised out of turn, as long as those attempts have cost
+    no more than all others together.
 
     Args:
         first: The bounds to begin with.
@@ -77,7 +78,10 @@ class Deepening:
         self._failover_credit = 0
 
     def next(self) -> tuple[Bounds, int | None] | None:
-        """Return the next bounds, with their budget unless they are the only ones."""
+        """Return the next bounds to search, and their budget of states.
+
+        There is no budget if no other bounds are waiting.
+        """
         unfinished = [*self._budgets, *self._abandoned]
         minimal = [
             bounds
@@ -96,12 +100,15 @@ class Deepening:
         self._budgets[bounds] *= _GROWTH
 
     def abandon(self, bounds: Bounds) -> None:
-        """Give up some bounds, and all that are wider."""
+        """Stop trying these bounds, and all wider bounds."""
         del self._budgets[bounds]
         self._abandoned.append(bounds)
 
     def complete(self, bounds: Bounds, states: int, *, served: bool) -> None:
-        """Record a complete search. Until requests are ``served``, only the timeouts grow."""
+        """Record that a search was complete, and queue wider bounds.
+
+        Until every kind of request is ``served``, only the number of timeouts is raised.
+        """
         del self._budgets[bounds]
         self._charge(bounds, states)
         if served and not self._failovers:

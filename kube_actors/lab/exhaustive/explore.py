@@ -230,7 +230,9 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
 
 
 def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
-    """Summarize a search. After deepening with no violation, describe the largest complete one.
+    """Build the result of a search.
+
+    After deepening without a violation, the result describes the largest complete search.
 
     Unanswered requests are reported only after a complete search or enough walks.
     """
@@ -273,7 +275,7 @@ def _declares_cas(start: Stepper) -> bool:
 
 
 def _cas_caveat(searcher: Searcher) -> tuple[str, ...]:
-    """Say if a protocol takes compare-and-set, but the default requests have left that out."""
+    """Return a caveat if the protocol supports compare-and-set, but the search sent none."""
     bounds = searcher.bounds
     if searcher.violation or not (bounds and bounds.requests) or bounds.functions:
         return ()
@@ -296,7 +298,7 @@ def _caveats(start: Stepper) -> tuple[str, ...]:
 
 
 def _disk_caveat(searcher: Searcher, deepen: bool) -> tuple[str, ...]:
-    """Say if a protocol writes, but no crash in the searches could lose a write."""
+    """Return a caveat if the protocol writes to disk, but no explored crash could lose a write."""
     start, searched = searcher.start, [*searcher.completed, searcher.bounds]
     if isinstance(start.machine, ModelMachine) or not start.machine.driver.has_written:
         return ()

@@ -1,7 +1,8 @@
 """Checks ``eventually`` properties: from every state, a run without faults makes them true.
 
-Bounds cut runs short, so the last state within them proves nothing. As in MaceMC (Killian et al.,
-NSDI 2007), a state is judged by a long random walk from it, in which timers expire without bound.
+The bounds end runs early, so a property that is false in a run's last state proves nothing. As in
+MaceMC (Killian et al., NSDI 2007), a state is judged by a long random walk from it, in which timers
+expire without bound.
 """
 
 from collections import deque

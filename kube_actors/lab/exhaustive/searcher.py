@@ -37,8 +37,8 @@ class Searcher:
 
     Attributes:
         search_share: The part of the time limit that searches may use; the rest is for walks.
-        progress: That of the latest search.
-        completed: The progress of each complete search whose bounds no other one covers.
+        progress: The progress of the latest search.
+        completed: The progress of each complete search whose bounds no other search covers.
         unanswered: The kinds of request that have got no reply in any state.
         served: A complete search has seen a reply to every kind of request.
         has_replies: Some state has a reply, or the runs have no requests to answer.
@@ -137,9 +137,9 @@ class Searcher:
         return self.stopped or limit
 
     def walk_a_share(self, bounds: Sequence[Bounds], seed: int) -> None:
-        """Take the walks that are due for the time of the searches so far.
+        """Take random walks until they have had their share of the time used so far.
 
-        The first searches go without, since they find the shortest counterexamples.
+        No walks precede the first searches, since those searches find the shortest counterexamples.
         """
         searched_s = time.monotonic() - self._began_s - self._walked_s
         due_s = (searched_s - _SEARCHES_ALONE_S) * (1 - self.search_share) / self.search_share
@@ -147,7 +147,7 @@ class Searcher:
             pass
 
     def walk(self, bounds: Sequence[Bounds | None], walks: int, seed: int) -> None:
-        """Take random walks, in each of ``bounds`` in turn, up to a violation; shrink that one."""
+        """Take random walks, cycling through ``bounds``, and shrink the first that fails."""
         self.search_share = 1.0
         self.stopped = ""
         while self.walks < walks and self._walk(bounds, seed):
@@ -178,7 +178,7 @@ class Searcher:
         return True
 
     def check_shared_state(self) -> None:
-        """Raise LabError if a variable that the handlers have changed decides what they do."""
+        """Raise LabError if the handlers depend on a global or class variable that they change."""
         with self._shared.isolated() as problem:
             caches = self._transitions.values() if problem else ()
             if not all(transitions.repeat(self._shared.reset) for transitions in caches):
@@ -232,8 +232,8 @@ class Searcher:
     def _model(self, bounds: Bounds | None) -> Model:
         """Return the model to search, make ``bounds`` current, and register its properties.
 
-        Searches with and without crashes have separate caches of transitions, since only the former
-        keep the nodes' disks.
+        Searches with and without crashes have separate caches of transitions, since only a search
+        with crashes stores the nodes' disks.
         """
         machine = self._start(bounds).machine
         self.bounds = bounds

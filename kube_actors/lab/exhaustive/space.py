@@ -60,7 +60,7 @@ class Bounds:
         crashes: How often a node crashes and restarts.
         losses: How many messages are lost. For safety this adds runs only if links are
             ``ordered``, because otherwise any message may stay in flight for ever.
-        duplicates: How many messages are delivered once more.
+        duplicates: How many messages are delivered twice.
         terms: The highest term that a node's status may report; None for no bound.
         ordered: Each link delivers in the order sent, as TCP does.
         functions: The kinds of request; by default ``read`` and ``write``.
@@ -260,7 +260,7 @@ class Space(Model):
         return (self._context(Observer(), remaining), *map(transitions.number, processes), *inboxes)
 
     def must_recover(self, state: State) -> bool:
-        """Check that the protocol promises to recover from faults, or that none has happened."""
+        """Return True if the protocol promises to recover from faults, or no fault has happened."""
         remaining = self._contexts.values[state[0]].remaining
         bounds = self.bounds
         has_faults = remaining.crashes < bounds.crashes or remaining.losses < bounds.losses
@@ -435,7 +435,7 @@ class Space(Model):
         return move
 
     def _compile(self, event: _Event, transition: Transition, has_changed: bool) -> Move:
-        """Encode a transition as a ``Move``. Its event is 0 if it leaves the context as it is."""
+        """Encode a transition as a ``Move``, whose event is 0 if the context stays unchanged."""
         inputs = self.transitions.inputs.values
         output = transition.output
         sends = tuple((self.nodes + inputs[input_id][0], input_id) for input_id in transition.sends)

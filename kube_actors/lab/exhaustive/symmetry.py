@@ -100,7 +100,7 @@ class Symmetry:
             raise self._not_symmetric(situation)
 
     def _record_orbit(self, known: dict[int, tuple[int, ...]], images: tuple[int, ...]) -> bool:
-        """Note the images of a value and those of each image; return False at a contradiction."""
+        """Record the renamings of a value and of each renaming; return False if they conflict."""
         if images[0] in known:
             return known[images[0]] == images
         for image, products in zip(images, self._products, strict=True):

@@ -102,12 +102,12 @@ class Transitions:
         return transition
 
     def audited(self, process: Process, given: Input) -> tuple[Process, Output]:
-        """Apply an input as the driver does, and check that as if a search had met it."""
+        """Apply an input through the driver, with the same checks that a search would make."""
         self.after(self.number(process), self.input(process.id, *given))
         return self.driver.apply(process, given)
 
     def repeat(self, reset: Callable[[], None]) -> bool:
-        """Run the first handlers again, each after ``reset``; return whether all do the same."""
+        """Rerun the earliest handlers, each after ``reset``; return True if no result differs."""
         for key, transition in islice(self._cache.items(), _REPEATED_AT_END):
             reset()
             if self._run(*key) != transition:

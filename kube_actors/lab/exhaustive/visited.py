@@ -15,9 +15,10 @@ def _is_negative(state: object) -> bool:
 class Visited:
     """Remembers states, or their 64-bit hashes in an open-addressing table.
 
-    The first states are kept whole, and they test the hash function: Python's has regular
-    collisions. If two of them collide, all states are kept whole. The most common is that of -1
-    and -2, so a state that shows one of these is always kept whole.
+    The first states are kept whole, and their hashes are compared, because Python's hash function
+    has systematic collisions. If two of these states collide, all states are kept whole. The most
+    common collision is between -1 and -2, so a state that contains either number is always kept
+    whole.
 
     Args:
         exact: Always keep the states whole.

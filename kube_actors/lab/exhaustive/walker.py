@@ -1,8 +1,8 @@
 """Random walks of a protocol with faults, which reach depths that no exhaustive search does.
 
-A walk meets few states twice, so it changes its nodes in place instead of copying and caching them.
-Most steps go on with the messages and writes that are under way, so that requests complete. Between
-them come *events*: requests, timeouts, late messages, a new cut of the network, and crashes.
+A walk rarely visits a state twice, so it changes its nodes in place instead of copying and caching
+them. Most steps deliver a message or finish a write, so that requests complete. Between them come
+*events*: requests, timeouts, late messages, a new cut of the network, and crashes.
 """
 
 from collections import Counter
@@ -194,7 +194,7 @@ class Walk:
         return _FATES.get(kind, "deliver"), message.target, message.input
 
     def _candidates(self, kind: str) -> list[Message]:
-        """List the messages for a kind of step: the prompt messages, if one of them fits."""
+        """List the messages that a kind of step may take, preferring messages that are not late."""
         if kind not in _FATES:
             return self._late if kind == "late" else self._prompt
         for pool in (self._prompt, self._late):
@@ -226,7 +226,7 @@ class Walk:
         return self._requests[-1]
 
     def _draw_cut(self) -> set[tuple[int, int]]:
-        """Choose the links whose new messages are late: mostly those of the largest minority."""
+        """Choose the links whose new messages will be late; mostly they isolate a minority."""
         random, ids = self._random, self._driver.ids
         order = random.sample(ids, len(ids))
         size = max((len(ids) - 1) // 2, 1) if random.randrange(8) else 0

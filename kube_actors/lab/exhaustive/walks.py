@@ -1,4 +1,7 @@
-"""Random walks through a ``Model``: any step of a plain one, and fair steps of a protocol."""
+"""Random walks through a ``Model``.
+
+A plain model takes any step at random; a protocol takes fair steps, which favour deliveries.
+"""
 
 from collections.abc import Hashable, Iterator
 from random import Random
@@ -11,7 +14,10 @@ _TIMER_WEIGHT: Final = 0.01
 
 
 def successors(model: Model, state: Any) -> Iterator[tuple[Any, Hashable]]:
-    """Yield each step with its state. A plain model's step is its position: labels may repeat."""
+    """Yield each possible step with the state that it leads to.
+
+    A step of a plain model is identified by its position, because labels may repeat.
+    """
     for position, (label, successor) in enumerate(model.steps(state)):
         yield label if isinstance(model, Space) else position, successor
 

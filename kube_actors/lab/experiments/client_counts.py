@@ -109,7 +109,10 @@ def count_requests(
 
 
 def _outage_windows(changes: Sequence[tuple[float, bool]], span: Span) -> set[int]:
-    """Return the windows that an outage touches. A change is a time, and whether one begins."""
+    """Return the windows that overlap an outage.
+
+    Each change is a pair of a time and a flag, which is True where an outage begins.
+    """
     windows: set[int] = set()
     since_s = None
     for time_s, fails in (*changes, (span.end_s, False)):
@@ -150,7 +153,10 @@ def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
 def describe_failures(
     runs: Sequence[Sequence[ClientCounts]], is_open_loop: bool, *, is_brief: bool = False
 ) -> str:
-    """Describe a row's failures, or if ``is_brief`` the gravest; "" if they are negligible."""
+    """Describe a row's failed requests; return "" if they are negligible.
+
+    With ``is_brief``, describe only the most serious kind of failure.
+    """
     clients = add_runs(runs)
     if not clients:
         return ""

@@ -89,7 +89,7 @@ class ClusterSize:
 
 @frozen
 class Point:
-    """One combination of an experiment's swept settings; ``labels`` has each one's value.
+    """One combination of an experiment's swept settings; ``labels`` has each setting's value.
 
     On a cluster's default store, ``protocol`` is that store's options.
     """
@@ -148,7 +148,7 @@ class Experiment:
 
 @contextmanager
 def _errors_at(path: str) -> Iterator[None]:
-    """Attribute a ValueError to a path."""
+    """Report a ValueError in the block as an error at a field path of the experiment."""
     try:
         yield
     except Malformed as error:
@@ -316,7 +316,7 @@ def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> P
 
 
 def _cluster(settings: _Settings, masters: int) -> ClusterSize | None:
-    """Read the setting ``cluster``, and reject those that a cluster would ignore."""
+    """Read the setting ``cluster``, and reject other settings that a cluster would ignore."""
     given, path = settings["cluster"]
     if given is False:
         return None
@@ -364,7 +364,7 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol | Ra
 
 
 def _default_store(settings: _Settings, masters: int) -> RaftOptions:
-    """Read the options of the default store. Raises Malformed, at the option that it names."""
+    """Read the options of the default store. Raises Malformed with the invalid option's path."""
     path = settings["protocol"][1]
     if settings["cluster"][0] is False:
         raise Malformed(

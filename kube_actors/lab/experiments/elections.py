@@ -12,7 +12,7 @@ class ElectionTimer:
     """Records each change of the leader or of its term.
 
     An election begins when the leader stops being followed by a majority that it reaches. If the
-    same leader regains one in the same term, there was no election.
+    same leader regains a majority in the same term, there was no election.
 
     Attributes:
         durations_ms: The elections that ended after the warm-up.
@@ -64,8 +64,8 @@ class ElectionTimer:
     def finish(self, last_served_s: float) -> list[float]:
         """Return all durations, with infinity for an election that has not ended.
 
-        ``last_served_s`` is when the last successful request was sent. It shows a leader that still
-        works with a quorum smaller than a majority.
+        ``last_served_s`` is when the last successful request was sent. That time reveals a leader
+        that still works with a quorum smaller than a majority.
         """
         if self._lost_s is None or not self._has_leaders:
             return self.durations_ms

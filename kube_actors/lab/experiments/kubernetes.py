@@ -1,7 +1,8 @@
 """Measures one run of an experiment on a whole cluster, on a protocol or the default store.
 
 The experiment's nodes are the masters. Its clients create and read ConfigMaps, while a Deployment
-rolls out. In the lab only this module and its probe import Kubernetes, and they load on demand.
+rolls out. In the lab, only this module and ``member_probe`` import the Kubernetes packages, and
+both are loaded on demand.
 """
 
 import logging
@@ -58,10 +59,11 @@ def measure_cluster(point: Point, seed: int, schedule: Schedule) -> Sample | Vio
 
 
 class _RegionalNetwork(MemoryNetwork):
-    """Delays messages by the experiment's latencies, from when ``timers`` is set.
+    """Delays messages by the experiment's latencies, once ``timers`` is set.
 
-    Worker node N is beside master N, counting round. The faults apply at the end of the delay.
-    A ``probe`` is told when members talk, start and stop, and neither delays nor faults touch it.
+    Worker node N is in the region of master N, modulo the number of masters. The faults apply at
+    the end of the delay. A ``probe`` is told when members talk, start and stop, and the probe's own
+    messages are exempt from delays and faults.
     """
 
     def __init__(self, seed: int, setup: Setup, probe: MemberProbe | None) -> None:
@@ -133,7 +135,7 @@ class _Disk(MemoryDisk):
 
 
 class _Run(ClusterRun[Sample | Violation]):
-    """The run's times count from when the Deployment is first available."""
+    """One run on a cluster. Its times count from when the Deployment is first available."""
 
     def __init__(self, point: Point, seed: int, schedule: Schedule) -> None:
         super().__init__(seed)
@@ -157,7 +159,7 @@ class _Run(ClusterRun[Sample | Violation]):
 
     @property
     def _members(self) -> MemberProbe | StoreMonitor:
-        """The source of the members' statuses."""
+        """The object that reports the statuses of the store's members."""
         source = self._probe or self.cluster.monitor
         assert source is not None
         return source
@@ -223,7 +225,7 @@ class _Run(ClusterRun[Sample | Violation]):
             self._violations.append(Violation("object-kept", text, self.now_s, object=name))
 
     async def _missing(self, *, serializable: bool) -> list[set[str]]:
-        """Return the acknowledged objects that each member lacks, if it answers."""
+        """Return, for each member that answers, the acknowledged objects that the member lacks."""
         missing = []
         for master in self._masters:
             store = StoreClient(self.cluster.actor, [Address(f"store/{master}")])
@@ -304,7 +306,7 @@ class _Run(ClusterRun[Sample | Violation]):
             await anyio.sleep(0.1)
 
     async def _use(self, number: int) -> None:
-        """Make one client's requests, one at a time."""
+        """Send one client's requests, each after the previous request has ended."""
         setup, random = self._setup, Random(f"{self.seed}/user/{number}")
         async with self.cluster.system.client(f"client/user-{number}") as actor:
             for sequence in count():

@@ -142,7 +142,7 @@ def _interval(estimate: Estimate, value: float) -> list[float]:
 
 
 def _cause(note: str) -> str:
-    """Return a note without its figures, so that one entry of the legend serves many points."""
+    """Strip the figures from a note, so that one legend entry can describe many points."""
     if "%" in note:
         return "requests failed"
     return re.sub(r"^(up to )?\d+ of \d+ | in \d+ of \d+ runs", "", note) or "no data"

@@ -83,7 +83,7 @@ def compare(
 
 
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
-    """Aggregate a point's runs. One with a violation is listed, and left out of the metrics."""
+    """Aggregate a point's runs. A run with a violation is listed, and left out of the metrics."""
     samples = [run for run in measured.values() if isinstance(run, Sample)]
     runs, is_open_loop = [sample.clients for sample in samples], bool(point.setup.rate_per_s)
     protocol, store = DEFAULT_STORE, "default store"

@@ -1,4 +1,4 @@
-"""Follows the roles of the default store's members, which report to no observer."""
+"""Tracks the roles of the default store's members by polling, since they have no observer hook."""
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -17,9 +17,10 @@ _PATIENCE_S: Final = 3600.0
 
 
 class MemberProbe:
-    """Asks a member for its status whenever it has talked to another, and at least once a tick.
+    """Polls a member's status after each of its messages to a peer, and at least once a tick.
 
-    Asking takes no virtual time, so a change is seen at the time of the message that goes with it.
+    Polling takes no virtual time, so a change of role is seen at the time of the message that
+    accompanies the change.
 
     Attributes:
         statuses: The status of each running member, by the number of its master.
@@ -35,7 +36,7 @@ class MemberProbe:
         self._stirred: dict[str, anyio.Event] = {}
 
     def stir(self, address: str) -> None:
-        """Note that the member at an address may have changed."""
+        """Schedule a poll of the member at an address, whose status may have changed."""
         if event := self._stirred.get(address):
             event.set()
 

@@ -167,7 +167,7 @@ _METRICS: Final[Mapping[str, Metric]] = {
 
 
 def explain_gap(name: str, samples: Sequence[Sample], is_open_loop: bool) -> str:
-    """Say why a metric or a distribution lacks some or all of its data; "" if it lacks none."""
+    """Explain why a metric or a distribution lacks data; return "" if its data is complete."""
     if not samples:
         return "every run violated"
     if name in CLUSTER_METRICS:

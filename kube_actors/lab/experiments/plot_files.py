@@ -1,7 +1,7 @@
-"""Tells our plots from other figures by matplotlib, so that a new plot destroys no figure.
+"""Distinguishes the lab's plots from other matplotlib figures, which must not be overwritten.
 
-Ours name their creator in the metadata. Those of earlier releases do not, and only their width
-suggests it, so such a figure is replaced but kept under a second name.
+The lab's plots name their creator in the metadata. Plots of earlier releases lack that mark and are
+recognized only by their width, so a backup is made before such a plot is replaced.
 """
 
 import hashlib
@@ -52,7 +52,7 @@ def replaceable_plot(path: Path) -> FileKind:
 
 
 def write_plot(path: Path, content: bytes) -> None:
-    """Write a plot, after a copy of an unmarked one that it replaces. Raises OutputError."""
+    """Write a plot. If the old file lacks the lab's mark, back it up first. Raises OutputError."""
     kind = replaceable_plot(path)
     check_output(path, kind)
     old = _content(path)

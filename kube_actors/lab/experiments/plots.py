@@ -90,7 +90,10 @@ def draw(
 def _parts(
     axes: Sequence[str], labels: Sequence[Sequence[str]], panels: Mapping[str, Sequence[Any]]
 ) -> Iterator[tuple[str, str, Sequence[Sequence[str]], Sequence[Any]]]:
-    """Yield the panels; with several axes, distributions get one for each value of the first."""
+    """Yield the panels of the figure.
+
+    With several sweep axes, a distribution gets a panel for each value of the first axis.
+    """
     for name, values in panels.items():
         if isinstance(values[0][0], Estimate) or len(axes) == 1:
             yield name, "", labels, values
@@ -108,7 +111,7 @@ def _bars(
     values: Sequence[tuple[Estimate, str]],
     is_first: bool,
 ) -> None:
-    """Draw one group of bars for each value of the first axis, and one colour for the others."""
+    """Draw a group of bars for each value of the first axis; colours show the other axes."""
     groups = list(dict.fromkeys(label[0] for label in labels))
     series = list(dict.fromkeys(", ".join(label[1:]) for label in labels))
     height = 0.8 / len(series)
@@ -139,7 +142,7 @@ def _bars(
 
 
 def _mark_missing(panel: Any, y: float, height: float, colour: str, note: str) -> None:
-    """Hatch the whole width for a series that failed, since an empty bar would look best."""
+    """Draw a hatched full-width bar for a failed series, which would look best if left empty."""
     if note != "no election":
         style = {"fill": False, "hatch": "////", "edgecolor": colour, "linewidth": 0}
         panel.axhspan(y - height / 2, y + height / 2, **style)

@@ -29,7 +29,10 @@ def matrix_pairs(latency: Any) -> list[tuple[str, str]]:
 def check_matrix(
     latency: Any, path: str, nodes: Collection[str], used: Collection[str]
 ) -> Iterator[str]:
-    """Yield a warning for a region that is neither ``used`` nor linked to all of ``nodes``."""
+    """Yield a warning for each region of a latency matrix that is probably misspelt.
+
+    Such a region is not among ``used``, and lacks a latency to some region of ``nodes``.
+    """
     pairs = matrix_pairs(latency)
     for source, target in pairs:
         for region in (source, target):

@@ -1,7 +1,7 @@
-"""The files for the nodes' stderr, each of which holds one run.
+"""The log files for the nodes' stderr. Each file holds the output of a single run.
 
-A log has no format, so a hidden list beside it has its digest. A later run empties the logs that
-still match, and leaves every other file alone.
+A hidden file in the same directory stores the checksum of each log, so that a later run overwrites
+only logs that an earlier run wrote.
 """
 
 import hashlib
@@ -49,7 +49,7 @@ def node_logs(directory: Path, nodes: Iterable[str]) -> Iterator[dict[str, Path]
 
 
 def _line(log: Path) -> str | None:
-    """Return a log's line in the list, as sha256sum prints it."""
+    """Return a log's line for the checksum file, in the format of sha256sum."""
     if is_stream(log):
         return None
     try:

@@ -51,7 +51,7 @@ class NodeProcess:
         os.set_blocking(self._output, False)
 
     def send(self, data: bytes) -> None:
-        """Queue a line for stdin; it is lost if the node has long stopped reading."""
+        """Queue a line for the node's stdin. The line is dropped if the queue is full."""
         if len(self._unsent) < BUFFER_BYTES_MAX:
             self._unsent += data
 
@@ -59,7 +59,7 @@ class NodeProcess:
         """Write what is queued, and return the messages that the node has printed.
 
         Raises:
-            LabError: The node has exited, or printed something else.
+            LabError: The node has exited, or printed a line that is not a message.
         """
         with suppress(BlockingIOError, BrokenPipeError):
             if self._unsent:

@@ -258,7 +258,7 @@ class _Bridge(Watcher):
             self.deliver(node, encode(name, sender, reply | {"in_reply_to": body["msg_id"]}))
 
     def _fail(self, error: LabError) -> None:
-        """End the run from a handler, whose exception alone would count as a violation."""
+        """End the run with an error. Raising inside a handler would count as a violation."""
         self.failure = error
         raise error
 

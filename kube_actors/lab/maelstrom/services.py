@@ -86,7 +86,10 @@ class _Store:
 
 
 class _SequentialStore(_Store):
-    """Serves a request that changes nothing from any version since the last that its node saw."""
+    """A sequentially consistent store.
+
+    A request that changes nothing may see any version since the last version that its node saw.
+    """
 
     def __init__(self, random: Random) -> None:
         self._random = random

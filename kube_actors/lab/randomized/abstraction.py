@@ -1,8 +1,9 @@
 """The abstract states of a run: the coverage that guides the search.
 
-They come only from what every node shows: its ``Status``, its kinds of message, its writes and its
-replies. They hold no node ID and no number that only grows, so that different runs share them.
-The families follow Mallory (kinds of event) and ModelFuzz (states of the whole group).
+Abstract states are built only from what any protocol's nodes expose: its ``Status``, its kinds of
+message, its writes and its replies. They hold no node ID and no number that only grows, so that
+different runs share them. The families follow Mallory (kinds of event) and ModelFuzz (states of the
+whole group).
 """
 
 from collections.abc import Hashable
@@ -24,12 +25,12 @@ class Step(NamedTuple):
     """A kind of step of one node.
 
     Attributes:
-        role: Its role before the step; ``down`` if it starts.
+        role: The node's role before the step; ``down`` if it starts.
         cause: The kind of the message or the request, or else the name of the handler.
         sent: The kind of the last message that it sent.
         change: The most notable change of its status, such as ``elected`` or ``truncate``.
         writes: The number of its writes, up to 2.
-        replies: It answered a client.
+        replies: The node answered a client.
         is_late: The message took longer than usual, or is a duplicate.
     """
 
@@ -44,7 +45,10 @@ class Step(NamedTuple):
 
 @define
 class _History:
-    """A node's last status as plain values, since its log may change in place, and its past."""
+    """What is remembered about a node: its last status, and facts about its earlier steps.
+
+    The status is copied into plain values, because the node may change its log in place.
+    """
 
     role: str = "down"
     term: Any = None
@@ -84,7 +88,7 @@ class Abstraction:
         self.states: dict[State, tuple[int, float]] = {}
 
     def observe(self, node: int, handler: Any, cause: object, out: Effects) -> Step | None:
-        """Return the kind of a step, or None if it shows nothing or is outside the period."""
+        """Return the kind of a step; None if the step has no visible effect or is out of period."""
         simulation = self._simulation
         now_s = simulation.now_s
         status = simulation.hosts[node].status
@@ -130,18 +134,18 @@ class Abstraction:
         return step
 
     def on_stopped(self, node: int) -> None:
-        """Note a crash, in which a node may lose whatever it has told nobody."""
+        """Record a crash, in which a node may lose state that it has not sent to any peer."""
         history = self._histories[node]
         history.role = "down"
         history.highest_term, history.longest = history.announced
         history.is_recovering = not self._simulation.protocol.node.recovers
 
     def is_recovering(self) -> bool:
-        """Return True if the protocol may not survive a further crash, as a node is not back."""
+        """Return True while a node has not recovered, so that a further crash could be too much."""
         return any(history.is_recovering for history in self._histories.values())
 
     def forgotten(self) -> list[Packet]:
-        """Return the postponed messages from terms that their senders have lost."""
+        """Return the postponed messages that were sent in a term which the sender has forgotten."""
         return [
             packet
             for packets in self._simulation.injector.postponed.values()
@@ -202,7 +206,8 @@ class Abstraction:
     def _describe_group(self) -> tuple[Hashable, list[str], list[str]]:
         """Describe the nodes relative to each other, and list what puts agreement at risk.
 
-        The last list has the gravest of those risks: the group may have lost what it relies on.
+        The last list has the most serious risks, in which the group may have lost data that it
+        relies on.
         """
         simulation = self._simulation
         newest_term = max([history.highest_term for history in self._histories.values()])

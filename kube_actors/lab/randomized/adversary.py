@@ -1,8 +1,8 @@
 """The adversary: changes the network, the members and the processes right after chosen steps.
 
 As in PCT (Burckhardt et al. 2010), a run has a few change points and is left alone between them.
-A random policy assigns them to kinds of step, so a rare step is as likely to get one as a
-heartbeat, and a reaction recurs whenever its step does.
+A random policy assigns the change points to kinds of step, so a rare step is as likely to get a
+change point as a heartbeat is. The reaction is repeated whenever that kind of step recurs.
 """
 
 import math
@@ -78,7 +78,7 @@ class Adversary:
             self._simulation.after(pause_s, self._release_in_time)
 
     def on_step(self, node: int, step: Step, out: Effects) -> None:
-        """React to a step, if the policy says so or the run branches off here."""
+        """React to a step if the policy selects it, or if a variant leaves its parent run here."""
         random = self._random
         if self._acts_at_once:
             self._acts_at_once = False
@@ -110,9 +110,11 @@ class Adversary:
                 self._act(actions, node, out)
 
     def _starve(self, packet: Packet) -> None:
-        """Let a late message's receiver fall behind the leader, then deliver it and do no more.
+        """Make a late message's receiver fall behind the leader, and then deliver the message.
 
-        A node that is current can often make up for what the message's sender has forgotten.
+        The adversary does nothing more afterwards.
+
+        An up-to-date receiver could often compensate for what the message's sender has forgotten.
         """
         timeline, leader = self._timeline, self._simulation.leader()
         at_s, remaining_s = timeline.next_slot()
@@ -155,7 +157,7 @@ class Adversary:
         return [action for action in chances if random.random() < chances[action]] or ["cut"]
 
     def _expire(self, moves: int) -> None:
-        """Change a network that no step has changed in time."""
+        """Change the network after a timeout, if no step has triggered a change by then."""
         if moves == self._moves and self._simulation.now_s < self._timeline.end_s:
             subject = self._simulation.leader() or self._random.choice(self._ids)
             actions = self._draw_actions(self._random)
@@ -199,8 +201,8 @@ class Adversary:
     def _release(self) -> list[int]:
         """Choose postponed messages to deliver.
 
-        As in PCTCP (Ozkan et al. 2018), a delay may go on along the causal chain: the response of
-        their receiver is then postponed too, and it restarts if their sender did.
+        As in PCTCP (Ozkan et al. 2018), a delay may go on along the causal chain: the receiver's
+        response is then postponed too, and the receiver is restarted if the sender was.
         """
         random, entries = self._random, self._timeline.entries
         count = 1 if random.random() < 0.75 else len(self._postponed)
@@ -217,7 +219,10 @@ class Adversary:
     def _draw_postponements(
         self, subject: int, out: Effects, *, takes_all: bool
     ) -> list[faults.Fault]:
-        """Hold back what a node has just sent, link by link: all, or one kind or one message."""
+        """Postpone messages that a node has just sent.
+
+        For each link, the choice is all messages, one kind of message, or a single message.
+        """
         random = self._random
         sends = [send for send in out.sends if send[0] != subject and send[0] in self._ids]
         kind, duplicate = "", False
@@ -234,7 +239,7 @@ class Adversary:
         ]
 
     def _draw_cuts(self, subject: int, shape: str) -> list[faults.Fault]:
-        """Draw a new shape of the network. The links that it lacks lose or hold their messages."""
+        """Draw a new network topology. Each link that it omits drops or holds its messages."""
         random, ids = self._random, self._ids
         shape = shape or random.choice(self._policy.shapes)
         holds = random.random() < self._policy.holds
@@ -265,7 +270,7 @@ class Adversary:
         return cuts
 
     def _draw_change(self) -> faults.Fault:
-        """Draw a change of the members that, if all are accepted, leaves a voter."""
+        """Draw a membership change that leaves a voter, even if all changes so far are accepted."""
         random = self._random
         members = sorted({selector([node]) for node in self._ids} - self._removed)
         adds = bool(self._removed) and (len(members) <= 1 or random.random() < 0.2)

@@ -27,18 +27,20 @@ class Profile:
     """The traits of a protocol that a few short runs show.
 
     Attributes:
-        timeout_s: Its time scale: how long it takes to replace a leader, or else its usual timer.
+        timeout_s: The time scale: how long the protocol takes to replace a leader, or else its
+            usual timer.
         response_s: How long it takes to answer a request over a fast network.
         messages: The kinds of its messages.
-        acknowledgements: Those that a follower sends to a single node, such as votes.
-        elects: It replaces a leader that is isolated.
-        takes_five: It also works with five nodes.
-        takes_keys: It also works with several keys.
-        takes_four: It also works with four nodes.
-        left_out: A sentence for each size that a probe ruled out, or violation that one saw.
+        acknowledgements: The kinds that a follower sends to a single node, such as votes.
+        elects: The protocol replaces a leader that is isolated.
+        takes_five: The protocol also works with five nodes.
+        takes_keys: The protocol also works with several keys.
+        takes_four: The protocol also works with four nodes.
+        left_out: A sentence for each size that a probe ruled out, and for each violation that a
+            probe saw.
         announcements: Without a leader, the kinds that often go out with a reply to a client,
             such as a commit. While those are late, other nodes must reach the same decision anew.
-        writes: It writes records to its disk.
+        writes: The protocol writes records to disk.
         failures: The schedules of the probes whose violations are findings, with ``PROBE_SEED``.
     """
 
@@ -59,7 +61,9 @@ class Profile:
 def calibrate(
     protocol: Protocol, setup: Setup, vary: Collection[str] = (), faults: Collection[str] = ()
 ) -> Profile:
-    """Probe a protocol, also with other ``nodes`` and ``keys`` if in ``vary``.
+    """Measure a protocol in a few short runs, called probes.
+
+    If ``vary`` includes ``nodes`` or ``keys``, larger values of that setting are probed too.
 
     A violation in a probe is a finding only if the probe's faults are among ``faults``, which the
     campaign generates. Raises LabError.
@@ -142,7 +146,7 @@ class _Probe(Watcher):
 
     @property
     def timer_s(self) -> float:
-        """The median length of all timers or, if greater, of those reset before they expired."""
+        """The median duration of all timers, or of the timers that were reset, if longer."""
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:

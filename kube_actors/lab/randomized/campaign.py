@@ -60,7 +60,7 @@ class Counterexample:
 
     ``schedule`` holds the faults that cause it under ``seed``, shrunk from ``original``. ``replay``
     is the recording of that run, and ``trace`` its steps for the ``Stepper``. If ``is_variant``,
-    the seed's own faults do not cause it, so only a schedule repeats it.
+    the seed's own faults do not cause the violation, so it can be replayed only from a schedule.
     """
 
     seed: int
@@ -291,7 +291,7 @@ class _Campaign:
         return min(math.ceil(work * seed_steps / variant_steps), _VARIANTS_PER_SEED_MAX)
 
     def _task(self, seed: int, mix: Mix) -> _Task:
-        """Return a task without the checks that the protocol does not promise to pass."""
+        """Return a task that skips the liveness checks which the protocol does not promise."""
         if self._excuses[CATCH_UP]:
             mix = evolve(mix, overrides=evolve(mix.overrides, catch_up=False))
         if self._excuses[LASTING_CUT] >= _EXCUSED_CUTS_MAX:
@@ -301,8 +301,8 @@ class _Campaign:
     def run(self, task: _Task) -> _Result:
         """Make one run in a worker and summarize it.
 
-        The first is also checked for determinism, and so is one that changes a further variable
-        outside the nodes.
+        The campaign's first run is also checked for determinism, and so is each run that changes
+        another global or class variable.
         """
         began_s = time.process_time()
         node = self._protocol.node
@@ -385,7 +385,7 @@ class _Campaign:
         return self._recorded(task, outcome.violation, original, shrunk)
 
     def lack_of_replies(self) -> Counterexample | None:
-        """Return a finding, with the first run, if the runs had no reply to check."""
+        """Return a finding, illustrated by the first run, if the runs lacked replies to check."""
         summary = self.summary
         is_silent = self._setup.clients and not summary.completed
         if self._first is None or not (is_silent or summary.unanswered):

@@ -15,7 +15,7 @@ _ENTRIES_PER_STEP: Final = 32
 
 @define
 class _Progress:
-    """How far a node's log is checked, and its committed entries when all were last read."""
+    """How far a node's log has been checked, and the committed entries at the last full read."""
 
     checked: int = 0
     compacted: int = 0
@@ -57,7 +57,7 @@ class Agreement:
 
 
 def _read_again(progress: _Progress, status: Status) -> None:
-    """Let the check go back to the first entry that may have changed since it was last read."""
+    """Rewind the check to the first entry that may have changed since the last full read."""
     entries = [*islice(status.log, max(status.committed - status.compacted, 0))]
     known = progress.entries
     progress.credit = 0

@@ -136,7 +136,7 @@ class Clients:
         self._final.append(operation)
 
     def _is_undrained(self) -> bool:
-        """Return True if the workload drains, and no final read of this round has returned None."""
+        """Return True if the workload reads a queue until it is empty, and it is not empty yet."""
         return self._workload.drains and not any(
             read.outcome == "ok" and read.result is None for read in self._final
         )
@@ -270,7 +270,7 @@ class Clients:
 
 
 def _mix(setup: Setup, node: type[Node]) -> Mix:
-    """Return the shares of the requests. Those that a register lacks give theirs to the others."""
+    """Return the share of each kind of request, redistributing those of unsupported kinds."""
     reads, cas = setup.reads, setup.cas if "cas" in node.functions else 0.0
     listed = {*node.functions} & {"read", "write", "cas"}
     if listed and is_register(node, setup.workload):

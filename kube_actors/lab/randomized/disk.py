@@ -1,4 +1,4 @@
-"""The disk of a user's protocol, which keeps what a record held when it was written."""
+"""A disk that stores a copy of each record, so a protocol cannot change a record once written."""
 
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -9,7 +9,7 @@ from kube_actors.simulation.protocol import Disk
 
 
 class _Mutable(NamedTuple):
-    """A record that its node could still change, and a copy that it cannot."""
+    """A mutable record that the node still holds, and a copy from the time of the write."""
 
     original: Any
     written: Any

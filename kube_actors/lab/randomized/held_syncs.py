@@ -1,8 +1,8 @@
 """Holds one node's sync while a bare quorum goes on, and crashes the node before the sync ends.
 
-A correct protocol decides nothing that needs the held write. So a reply, a commit or an election
-during a hold is the moment for the crash. The node then forms a quorum with those that were cut
-off, and no member of that quorum has the write.
+A correct protocol decides nothing that needs the held write. So the node is crashed right after a
+reply, a commit or an election that happens during the hold. The restarted node then forms a quorum
+with the nodes that were cut off, and no member of that quorum has the write.
 """
 
 from random import Random
@@ -23,7 +23,7 @@ _CRASH_AT_END: Final = 0.25
 
 
 class SyncHolder(Rotator):
-    """A moving minority whose cut moves when the node with the held sync crashes."""
+    """Keeps a minority partitioned off, holds syncs, and moves the partition after a crash."""
 
     def __init__(
         self,
@@ -67,7 +67,7 @@ class SyncHolder(Rotator):
             self._end_hold(hold, crashes=crashes)
 
     def _end_hold(self, hold: int, *, crashes: bool) -> None:
-        """End the hold, perhaps with a crash and a new cut that keeps the node in the quorum."""
+        """End the hold. Optionally crash the node, and partition off a minority of other nodes."""
         timeline, random, node = self._timeline, self._random, self._held_node
         at_s, remaining_s = timeline.next_slot()
         if remaining_s <= timeline.slot_s:

@@ -13,7 +13,7 @@ class Rule:
 
     Attributes:
         fault: The name of the fault.
-        trigger: It follows a ``step`` of any kind or a ``broadcast``, or it comes with ``time``.
+        trigger: What starts the fault: any ``step``, a ``broadcast``, or the passing of ``time``.
         target: ``subject`` (the node of that step, or any), ``leader`` or ``several``.
         lasts_s: The mean duration of a fault.
         gap_s: The mean time from the end of a fault until the rule waits for its trigger again.
@@ -40,7 +40,8 @@ class Rotation:
             Without any, the node of each chosen step only restarts.
         pace: The mean probability with which a step moves the cut.
         dwell_s: The mean time after which the cut moves in any case.
-        isolates: The probability that the node of that step is cut off, instead of those it told.
+        isolates: The probability that the node of that step is cut off, instead of the receivers of
+            its messages.
         restarts: The probability that the nodes in both quorums restart when the cut moves.
         restart_faults: The faults that restart them.
         any_step: The cut may also move after a step that sends nothing to other nodes.
@@ -60,10 +61,10 @@ class Rotation:
 
 @frozen
 class Policy:
-    """The habits of the adversary in one run.
+    """How the adversary behaves in one run.
 
     Attributes:
-        seed: Decides to which kinds of step it reacts, and how.
+        seed: Decides to which kinds of step the adversary reacts, and how.
         density: The share of the kinds of step to which it reacts.
         actions: The probability that a reaction includes each action.
         shapes: The shapes of network among which it chooses.
@@ -85,11 +86,11 @@ class Policy:
 
 @frozen
 class Mix:
-    """The settings of a run, the faults that last through its faulty phase, and their sources.
+    """The recipe for a generated run: its settings, lasting faults, and sources of faults.
 
     Attributes:
         ends_with_cut: After the other faults, some links outside a majority are cut for good.
-        prefix: The faults of an earlier run, which this one repeats up to ``start_s``.
+        prefix: The faults of an earlier run, which this run repeats up to ``start_s``.
         variant: Gives the sources other random numbers than in that run; 0 for a seed's own run.
     """
 

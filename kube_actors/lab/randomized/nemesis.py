@@ -124,7 +124,10 @@ class _Nemesis(Watcher):
             self.last_election_s = self._simulation.now_s
 
     def _cut_for_good(self) -> None:
-        """Cut links of a minority, mostly with the leader; the majority keeps all of its own."""
+        """Cut some links of a minority permanently, usually including links to the leader.
+
+        The links within the majority stay intact.
+        """
         random, ids, timeline = self._random, self._ids, self._timeline
         at_s, _ = timeline.next_slot()
         # After a change of the members, it is not known which nodes form a majority.
@@ -174,9 +177,9 @@ class _Nemesis(Watcher):
             simulation.after(busy_s + random.expovariate(1 / rule.gap_s), self._arm, rule)
 
     def _targets(self, rule: Rule, subject: int) -> list[int]:
-        """Choose the nodes that a rule's fault hits; ``subject`` is the one that triggered it.
+        """Choose the nodes that a rule's fault hits; ``subject`` is the node that triggered it.
 
-        Permanent faults all hit the same node, so that they take out no more than one.
+        Permanent faults all hit the same node, so that at most one node is lost.
         """
         random, ids = self._random, self._ids
         if rule.fault in PERMANENT:
@@ -189,7 +192,10 @@ class _Nemesis(Watcher):
 
 
 def _draw_partition(random: Random, node: int, others: list[int]) -> faults.Fault:
-    """Cut off a minority around a node: wholly, in one direction, or but for one bridge."""
+    """Draw a partition that cuts off a minority which includes a node.
+
+    The partition is complete, or in one direction only, or leaves one node as a bridge.
+    """
     shape = random.random()
     size = random.randrange(max(len(others) // 2, 1))
     side = selector([node, *others[:size]])

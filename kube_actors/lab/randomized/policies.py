@@ -1,4 +1,4 @@
-"""Draws the habits of the adversary that takes over in a variant. Pure."""
+"""Draws the policy of the adversary that takes over in a variant of a run. Pure."""
 
 from random import Random
 from typing import Final

@@ -1,7 +1,8 @@
-"""Control runs, which tell a liveness bug from a property that a protocol never had.
+"""Control runs, which distinguish a liveness bug from a guarantee that a protocol never gave.
 
-A chain needs all its links, and a simple Paxos never fills a follower's gaps. Neither is a bug. So
-a violation counts only if the protocol passes the easiest test of the same property.
+Chain replication needs all its network links, and a simple Paxos never fills a follower's gaps.
+Neither is a bug. So a violation counts only if the protocol passes the easiest test of the same
+property.
 """
 
 from typing import Final
@@ -77,12 +78,12 @@ class _Absence(Watcher):
         self._next_commit: float = _MISSED
 
     def violated(self) -> str:
-        """Run, and return the invariant that is violated, or ""."""
+        """Make the run, and return the name of the violated invariant; "" if there is none."""
         violation = self._simulation.run(Schedule(), self).violation
         return violation.invariant if violation else ""
 
     def on_status(self, node: int, status: Status) -> None:
-        """Begin the fault after the first commits, and end it after the next."""
+        """Begin the fault after the first few commits, and end it after a few more."""
         simulation = self._simulation
         now_s = simulation.now_s
         remaining_s = 0.9 * simulation.setup.duration_s - now_s

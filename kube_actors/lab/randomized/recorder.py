@@ -80,7 +80,8 @@ def check_determinism(
 ) -> None:
     """Run a seed twice. Raises LabError if a handler's effects differ, or nodes share state.
 
-    ``shared`` dates from before the protocol's earlier runs, whose changes this one may repeat.
+    ``shared`` must have been captured before the protocol's first run, because this run may write
+    the same values as an earlier run.
     """
 
     def run(audit: _Audit) -> list[str]:
@@ -292,8 +293,8 @@ class _Recorder(Watcher):
     def trace(self) -> tuple[str, ...]:
         """Return the steps, with the link and position of each message filled in.
 
-        The stepper can duplicate only a message that is in flight, so one that is replayed later
-        is duplicated just before its earlier delivery.
+        The stepper can duplicate only a message that is in flight, so a message that is replayed
+        later is duplicated just before its earlier delivery.
         """
         copies = Counter(packet for _, packet, has_ended in self._packets if has_ended)
         steps = [[step] for step in self.steps]

@@ -1,4 +1,4 @@
-"""Carries out a ``Rotation``: a minority is always cut off, and steps move the cut."""
+"""Carries out a ``Rotation``: a minority is always partitioned off, and steps change which."""
 
 from random import Random
 from typing import Final
@@ -15,7 +15,10 @@ CHANCE_MAX: Final = 0.8
 
 
 class Rotator:
-    """Moves the cut of one run, and restarts the *pivots*: the nodes in both quorums."""
+    """Moves the partition during one run, and restarts the *pivots*.
+
+    The pivots are the nodes that belong to both the old and the new quorum.
+    """
 
     def __init__(
         self,
@@ -39,14 +42,17 @@ class Rotator:
         simulation.after(rotation.dwell_s * random.random(), self._expire, 0)
 
     def on_step(self, node: int, step: Step, rarity: float, tells: bool) -> None:
-        """Perhaps move the cut after a step of the quorum, which ``tells`` others if it sends."""
+        """Perhaps move the partition after a step of a node in the quorum.
+
+        ``tells`` is True if the step sent a message to another node.
+        """
         if node in self._minority or not (tells or self._rotation.any_step):
             return
         if self._random.random() < min(self._rotation.pace * rarity, CHANCE_MAX):
             self._move(node)
 
     def _expire(self, moves: int) -> None:
-        """Move a cut that no step has moved in time."""
+        """Move the partition after a timeout, if no step has moved it by then."""
         if moves == self._moves:
             self._move(self._random.choice([n for n in self._ids if n not in self._minority]))
 
@@ -74,7 +80,7 @@ class Rotator:
         return [node for node in nodes if node not in self._minority]
 
     def _end_cut(self, at_s: float) -> None:
-        """Let the minority rejoin, and plan the next move in case no step causes one."""
+        """Let the minority rejoin, and set a timer for the next move of the partition."""
         self._moved_s = at_s + 0.75 * self._timeline.slot_s
         self._moves += 1
         dwell_s = self._rotation.dwell_s * self._random.uniform(0.5, 1.5)

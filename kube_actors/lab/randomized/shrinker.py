@@ -107,7 +107,7 @@ class Shrinker:
     def _keep_if_failing(
         self, schedule: Schedule, outcome: Outcome, *, may_grow: bool = False
     ) -> bool:
-        """Keep a run that fails in the same way; unless ``may_grow``, only if it is no larger."""
+        """Keep a run that fails in the same way. It must be no larger, unless ``may_grow``."""
         self._steps += outcome.steps + _RUN_STEPS
         if not outcome.violation or outcome.violation.invariant != self._violation.invariant:
             return False
@@ -130,7 +130,10 @@ class Shrinker:
         return min(rounded(1.1 * needed_s + 0.001), duration_s)
 
     def _regenerate(self, mix: Mix) -> None:
-        """Search short runs of the same mix: removing an early fault changes all that follows."""
+        """Look for a shorter failing run by generating short runs from the same mix.
+
+        Removing an early fault rarely works, because it changes everything that follows.
+        """
         random = Random(self._seed)
         for salt in range(1, _REGENERATIONS + 1):
             faults = _faults_before(self._schedule, self._violation)

@@ -57,7 +57,8 @@ class Outcome:
     """The result of one run.
 
     Attributes:
-        violation: The first violation, which ended the run unless it is of linearizability.
+        violation: The first violation, which ended the run unless it was found in the final check
+            of linearizability.
         operations: Every request of a client.
         statuses: The last status of each node that has ever run.
         messages: The number of messages between different nodes.
@@ -101,7 +102,10 @@ def simulate(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) ->
 
 
 def _targets(setup: Setup) -> Targets:
-    """Name the nodes as a cluster's masters too, so that a schedule for a cluster runs here."""
+    """Build the fault targets, in which nodes also have the names of a cluster's masters.
+
+    A schedule that was written for a cluster thus runs in the lab too.
+    """
     return Targets(("node", "master", "store"), setup.ids, regions=setup.regions)
 
 
@@ -304,7 +308,8 @@ class Simulation(Runner):
     def _sources_of_commits(self) -> Sequence[int]:
         """Return the current leader, or all running nodes if there is none.
 
-        Paxos ballots of one round have the same term; the preempted leader is the one behind.
+        Paxos ballots of one round have the same term; of two such leaders, the leader with the
+        lower commit index was preempted.
         """
         statuses = {node: self.hosts[node].status for node in self.running()}
         leaders = [(s.term, s.committed, n) for n, s in statuses.items() if s.role == "leader"]

@@ -1,7 +1,7 @@
 """Probes a protocol with other numbers of nodes and keys, before seeds draw those sizes.
 
-Many protocols are written for three nodes and one key, and their searches keep that size. A
-protocol that breaks with only one of four and five nodes has a bug instead.
+Many protocols are written for three nodes and one key, so their seeds keep those sizes. But a
+protocol that fails with four nodes and works with five, or the reverse, has a bug.
 """
 
 from collections.abc import Collection, Iterable
@@ -63,7 +63,7 @@ class Sizes:
         self.failures: list[Schedule] = []
 
     def larger_groups(self) -> set[int]:
-        """Return those of four and five nodes that seeds may draw."""
+        """Return the group sizes, of four and five nodes, that seeds may use."""
         counts = [count for count in (5, 4) if self._is_valid(count)]
         if counts and not self._setup.clients:
             self.warnings.append("no seed has 4 or 5 nodes without clients; add --nodes 5")
@@ -84,7 +84,7 @@ class Sizes:
         return self._working_groups(problems)
 
     def takes_keys(self) -> bool:
-        """Test that the protocol keeps keys apart."""
+        """Return True if the protocol stores several keys independently of each other."""
         if not self._setup.clients:
             return False
         load = evolve(self._load, keys=_KEYS, clients=4, think_s=self._load.think_s / 3)
@@ -129,7 +129,10 @@ class Sizes:
         )
 
     def _working_groups(self, problems: dict[int, str]) -> set[int]:
-        """Return the sizes without a problem, and warn of the others. Four nodes need five."""
+        """Return the group sizes that work, and warn about the others.
+
+        Four nodes are used only if five nodes work too.
+        """
         working = set()
         for count in (5, 4):
             if problem := problems.get(count):

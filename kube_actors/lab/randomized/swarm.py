@@ -51,11 +51,13 @@ _FAULTY_SHARE: Final = 0.9
 _RECOVERY_TIMEOUTS: Final = 100
 
 
-def enabled_faults(node: type[Node], asked: Collection[str]) -> tuple[str, ...]:
+def enabled_faults(node: type[Node], requested: Collection[str]) -> tuple[str, ...]:
     """Expand names and groups; without any, list the protocol's defaults. Raises LabError."""
     changes_members = node.on_membership is not Node.on_membership
-    if asked:
-        names = () if list(asked) == ["none"] else _expand(asked, "cannot generate the fault")
+    if requested:
+        names = (
+            () if list(requested) == ["none"] else _expand(requested, "cannot generate the fault")
+        )
         if not changes_members and {*names} & {*MEMBERSHIP}:
             raise LabError(f"{node.__name__} has no handler on_membership to change its members")
         return names
@@ -100,7 +102,10 @@ def slow(kind: str, timeout_s: float) -> faults.Fault:
 
 @frozen
 class Swarm:
-    """Draws the mixes of a campaign from the faults ``names``; of ``SIZES``, those in ``vary``."""
+    """Draws the mix of each seed in a campaign.
+
+    A mix uses only the faults in ``names``, and changes only the ``SIZES`` in ``vary``.
+    """
 
     node: type[Node]
     profile: Profile
@@ -117,12 +122,15 @@ class Swarm:
 
     @property
     def tail_s(self) -> float:
-        """The time that a short run has after its faults, besides that of the liveness checks."""
+        """How long a short run goes on after its faults, not counting the liveness checks."""
         return self.scale_s * (0.5 if self.node.recovers else 2)
 
     @property
     def has_short_runs(self) -> bool:
-        """A run may be short. Other workloads than registers get its duration to converge."""
+        """True if runs may be shortened.
+
+        Only the register workload allows that; other workloads need the full time to converge.
+        """
         return "duration_s" in self.vary and is_register(self.node, self.setup.workload)
 
     def draw_mix(self, seed: int) -> Mix:
@@ -143,9 +151,9 @@ class Swarm:
                 mix = evolve(mix, background=(slow(kind, profile.timeout_s),))
             slow_disks = self._draw_slow_disks(Random(f"disks/{seed}"), nodes)
             mix = evolve(mix, background=(*mix.background, *slow_disks))
-            # Faults that must be asked for are wanted in every style.
-            asked = [name for name in names if name not in _WEIGHTS]
-            rules = _draw_rules(random, profile, asked, count=random.randrange(2))
+            # A fault that is off by default was named by the user, so every style uses it.
+            opt_in = [name for name in names if name not in _WEIGHTS]
+            rules = _draw_rules(random, profile, opt_in, count=random.randrange(2))
         else:
             mix = evolve(mix, background=_draw_background(random, profile, nodes, names))
             rules = _draw_recurring(random, profile, names)
@@ -162,23 +170,26 @@ class Swarm:
         return (faults.DiskSlow(targets, delay_s),) if random.random() < _SLOW_DISKS_SHARE else ()
 
     def plain(self, overrides: faults.RunSetup, random: Random) -> Mix:
-        """Return a mix with these settings, and no faults but perhaps a lasting cut."""
+        """Return a mix with these settings and no faults, except possibly a permanent partition."""
         end_s = round(_FAULTY_SHARE * (overrides.duration_s or self.setup.duration_s), 6)
         has_cut = self.draw_ends_with_cut(random)
         return Mix(overrides, (), (), None, self.profile.timeout_s, end_s, ends_with_cut=has_cut)
 
     def draw_slow_kind(self, random: Random) -> str:
-        """In half of the runs, draw an announcement that is very late; otherwise return ""."""
+        """In half of the runs, choose a kind of announcement message to delay; else return ""."""
         kinds = self.profile.announcements if "straggler" in self.names else ()
         return random.choice(kinds) if kinds and random.randrange(2) else ""
 
     def draw_transient_rule(self, random: Random) -> tuple[Rule, ...]:
-        """Draw the rule of a variant, which must not take out a further node for good."""
+        """Draw a rule for a variant of a run. Its fault is never the permanent loss of a node."""
         names = [name for name in self.names if name not in PERMANENT]
         return tuple(_draw_rules(random, self.profile, names, count=1))
 
     def draw_ends_with_cut(self, random: Random) -> bool:
-        """Decide on a lasting cut, for a protocol that replaces its leaders and loses no node."""
+        """Decide whether a run ends with a permanent cut of some links.
+
+        Only a protocol that replaces its leaders gets such a cut, in a run that loses no node.
+        """
         if "residual-cut" not in self.names or {*PERMANENT} & {*self.names}:
             return False
         is_fit = self.profile.elects and self.node.recovers
@@ -205,7 +216,7 @@ class Swarm:
 
 
 def _reordered(random: Random, mix: Mix) -> Mix:
-    """Make many messages late, under a load that reads often enough to see each brief state."""
+    """Build a mix that delays many messages, with enough reads to observe short-lived states."""
     overrides, unit_s = mix.overrides, mix.timeout_s
     load: dict[str, Any] = {"think_s": rounded(0.3 * unit_s), "reads": 0.7, "cas": 0.15}
     drawn = {name: value for name, value in load.items() if getattr(overrides, name)}
@@ -227,7 +238,10 @@ def _draw_recurring(random: Random, profile: Profile, names: Collection[str]) ->
 def _draw_rotation(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a moving minority, or only its restarts. An election takes more steps than a round."""
+    """Draw a rotation: a partitioned minority that moves, or only the restarts of a rotation.
+
+    The pace allows for an election taking more steps than a round of replication.
+    """
     pick = random.choice
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
     # Without a leader, a lost message only costs a retry, but a late one meets a newer round.
@@ -248,7 +262,7 @@ def _draw_rotation(
 def _draw_held_syncs(
     random: Random, profile: Profile, names: Collection[str], can_cut: bool
 ) -> Rotation:
-    """Draw a minority that rarely moves by itself, and holds of a few round trips or a timeout."""
+    """Draw a rotation that holds syncs, for a few round trips or for about a timeout."""
     return evolve(
         _draw_rotation(random, profile, names, can_cut),
         pace=random.choice((0.2, 0.5)),
@@ -263,7 +277,7 @@ def _longest_link_s(profile: Profile) -> float:
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
-    """Answer a node's new round with the responses to an old one, or replay old requests."""
+    """Draw faults that replay old responses after a node's broadcast, or replay old requests."""
     unit_s = profile.timeout_s
     trigger, kinds = "broadcast", profile.acknowledgements
     if random.random() < 0.3:

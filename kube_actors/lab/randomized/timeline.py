@@ -1,4 +1,4 @@
-"""The faults that are decided while a run goes on, as entries of a schedule that repeats it."""
+"""Records the faults that are chosen during a run, as a schedule that reproduces the run."""
 
 import math
 from collections.abc import Collection, Iterable
@@ -43,7 +43,7 @@ class Timeline:
         self.entries = list(entries)
 
     def next_slot(self) -> tuple[float, float]:
-        """Return a round time just ahead, and how long a fault may last from then on."""
+        """Return the start of the next time slot, and how long a fault may last from then."""
         at_s = round(self._simulation.now_s + self.slot_s, self.digits)
         if len(self.entries) >= _FAULTS_MAX:
             return at_s, 0.0
@@ -70,7 +70,7 @@ class Timeline:
         return len(self.entries) - 1
 
     def end(self, positions: Collection[int], at_s: float) -> None:
-        """End active faults just after a slot, so that no other event has the same time."""
+        """End active faults just after a slot begins, so that no other event has that time."""
         for position in sorted(positions):  # In a replay, they end in the order of their starts.
             entry = self.entries[position]
             for_s = round(at_s - entry.at_s + 0.5 * self.slot_s, self.digits + 1)

@@ -1,4 +1,4 @@
-"""Variants: runs that repeat an earlier one up to a moment, and go on with other faults. Pure."""
+"""Variants: runs that repeat an earlier run up to some time, then get other faults. Pure."""
 
 from random import Random
 from typing import Any, Final
@@ -21,7 +21,7 @@ _DEAF_SHARE: Final = 0.25
 
 @frozen
 class Branch:
-    """A moment of a finished run, at which it reached a state."""
+    """A point where a variant can branch off: the time at which a run reached an abstract state."""
 
     seed: int
     mix: Mix
@@ -30,7 +30,7 @@ class Branch:
 
 
 def draw_opening(random: Random, swarm: Swarm) -> Mix:
-    """Draw a short variant with settings of its own, and the adversary from its start."""
+    """Draw a short variant that has its own settings, and an adversary from the very start."""
     overrides = swarm.draw_overrides(random)
     policy = draw_policy(random, swarm, members_share=0.4)
     # Two changes of an even group can have majorities that do not intersect.
@@ -44,7 +44,7 @@ def draw_opening(random: Random, swarm: Swarm) -> Mix:
 
 
 def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
-    """Make a run brief and its writes concurrent, as far as those settings are drawn."""
+    """Make a run brief and its writes concurrent, unless the user has fixed those settings."""
     think_s = rounded(swarm.profile.timeout_s / 10)
     burst = {"clients": 5, "reads": 0.2, "think_s": think_s}
     changes: dict[str, Any] = {name: burst[name] for name in burst if getattr(overrides, name)}
@@ -54,7 +54,7 @@ def _burst(overrides: RunSetup, swarm: Swarm) -> RunSetup:
 
 
 def draw_variant(random: Random, branch: Branch, swarm: Swarm) -> Mix:
-    """Draw a mix that, with the branch's seed, leaves its run at the branch."""
+    """Draw a mix that repeats the branch's run up to the branch, and then differs from that run."""
     parent, start_s = branch.mix, branch.time_s
     unit_s = parent.timeout_s
     digits = time_digits(unit_s)

@@ -1,4 +1,4 @@
-"""Follows each record that a node writes to its sync or its loss, for the recording of a run."""
+"""Tracks whether each record that a node writes becomes durable or is lost, for the report."""
 
 from collections import defaultdict, deque
 from typing import Final
@@ -38,7 +38,7 @@ class WriteLog:
         self._outputs: defaultdict[int, list[tuple[int, float, str]]] = defaultdict(list)
 
     def add_effects(self, step: int, now_s: float, node: int, out: Effects) -> None:
-        """Note a handler's writes, and its messages and replies, which do not wait for them."""
+        """Record a handler's writes, and the messages and replies that leave before the sync."""
         outputs = self._outputs[node]
         for record, _ in out.writes:
             self._writes.append(_Write(step, now_s, node, _describe(record), len(outputs)))
@@ -60,7 +60,7 @@ class WriteLog:
             self._durable[node].append(write)
 
     def crash(self, step: int, now_s: float, node: int) -> None:
-        """Record the loss of a node's unsynced records, and what it sent while they were."""
+        """Record the loss of a node's unsynced records, and what it sent after writing them."""
         if lost := list(self._pending.pop(node, ())):
             outputs = self._outputs[node][lost[0].outputs_before :]
             for write in lost:
@@ -84,7 +84,7 @@ class WriteLog:
             self._recording.event(step, now_s, f"node/{node}", "lost", text)
 
     def finish(self, end_s: float) -> None:
-        """Record every write, now that its fate is known."""
+        """Add an event for every write, now that the run shows which writes became durable."""
         for write in self._writes:
             ended_s = end_s if write.ended_s is None else write.ended_s
             place = (write.step, write.time_s, f"node/{write.node}")
@@ -103,7 +103,7 @@ def _shorten(text: str, length: int) -> str:
 
 
 def _summarize(writes: list[_Write], noun: str, remark: str = "") -> str:
-    """Count the records, and name the newest."""
+    """Describe some records by their number and the newest record."""
     names = ["…"] * (len(writes) > _RECORDS_NAMED)
     newest = writes[-_RECORDS_NAMED:]
     names += [_shorten(write.text, _TEXT_MAX // len(newest)) for write in newest]

@@ -13,7 +13,7 @@ _IS_GUARDED: Final = ContextVar("is_guarded", default=False)
 
 @contextmanager
 def guarded(machine: GroupMachine | ModelMachine) -> Iterator[None]:
-    """Raise LabError for an endless handler. A nested block is free."""
+    """Raise LabError if a handler in the block does not return. Nested use costs nothing."""
     if _IS_GUARDED.get():
         yield
         return

@@ -191,7 +191,10 @@ class GroupMachine:
         return self._handle(state, step, message.target, ("message", message.source, message.body))
 
     def _breaks_rules(self, state: GroupState, action: str, message: Message) -> bool:
-        """Return True for a fate of a message that only the stepper allows, and does not offer."""
+        """Return True if a step drops, duplicates or reorders a node's message to itself.
+
+        The stepper accepts such a step, but does not list it among the possible steps.
+        """
         source, target = message.source, message.target
         if message in state.lost or action in message_fates(source, target, is_oldest=False):
             return False

@@ -128,7 +128,10 @@ class _Shrinker:
         remove_chunks(ids, lambda chunk: self._remove(set(chunk)), coarse_sizes(ids, finest))
 
     def _remove_pairs(self) -> None:
-        """Remove one or two nearby actions, and let any message of its kind replace a lost one."""
+        """Try to remove one or two nearby actions.
+
+        A delivery whose message no longer exists may take another message of the same kind.
+        """
         ids = [action.id for action in self._actions()]
         for index, first in enumerate(ids):
             for second in ids[index : index + 4]:
@@ -185,7 +188,7 @@ class _Shrinker:
             yield evolve(after.action, step=step)
 
     def _without_syncs(self) -> Iterator[_Action]:
-        """Yield the other actions, with a sync's messages ascribed to the step that wrote."""
+        """Yield the actions without syncs; a sync's messages count as sent by the writing step."""
         writers: dict[Hashable, Hashable] = {}
         for action in self._actions():
             cause = action.cause
@@ -246,7 +249,7 @@ class _Shrinker:
                 break
 
     def _bind(self, checkpoint: _Checkpoint, action: _Action) -> list[_Action]:
-        """Point an action at its message or write, or at a similar one that the best path lacks.
+        """Match an action to its message or write, or else to a similar, unused message or write.
 
         Returns the actions to apply: none if there is no match, and several if earlier writes must
         be synced first.
@@ -303,6 +306,6 @@ def _breaks_rules(state: Any) -> bool:
 
 
 def _signature(violation: Violation) -> tuple[str, list[str]]:
-    """Return the invariant, and for an exception its line and its type."""
+    """Return what identifies a violation: the invariant, or an exception's line and type."""
     text = violation.text if violation.invariant == "exception" else ""
     return violation.invariant, re.findall(r":\d+: \w+", text)[:1]

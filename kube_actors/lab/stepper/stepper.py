@@ -39,7 +39,7 @@ class Moment:
     depth: int = 0
 
     def path(self) -> list["Moment"]:
-        """List the moments from the first to this one."""
+        """List the moments from the initial state to the current state."""
         moments = [self]
         while (parent := moments[-1].parent) is not None:
             moments.append(parent)

@@ -38,7 +38,8 @@ class Step:
 
     Attributes:
         action: A key of ``USAGE``.
-        arguments: The words after it; all but a timer, a change, a group and ``none`` are integers.
+        arguments: The words after it; they are integers, except for a timer's name, a membership
+            change, a group and ``none``.
         key: The register of a request.
         id: The ID of a request; by default the next free one.
         clock: The node's clock in a recorded step.

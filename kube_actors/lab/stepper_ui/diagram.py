@@ -11,7 +11,7 @@ _TEXT_MAX: Final = 300
 
 
 def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
-    """Return a column for each moment but the first, an arrow for each message, and the writes.
+    """Return a column for each step, an arrow for each message, and the writes.
 
     An arrow's ``sent`` and ``ended`` are step numbers. An earlier message counts as sent at the
     first moment, and is left out unless it arrives or is dropped.

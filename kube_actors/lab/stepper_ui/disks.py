@@ -14,7 +14,7 @@ _RECORDS_NAMED: Final = 3
 def describe_writes(moments: Sequence[Moment]) -> dict[str, list[dict[str, Any]]]:
     """Return ``writes``, each with its steps and its fate, and the ``losses`` of records.
 
-    A write that is older than the first moment counts as begun there.
+    A write that is older than the first moment is shown as starting at that moment.
     """
     writes: list[dict[str, Any]] = []
     losses = []

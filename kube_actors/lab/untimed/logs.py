@@ -10,7 +10,7 @@ from kube_actors.lab.untimed.values import show
 
 
 def first_conflict(statuses: Collection[Status], violation: Violation | None) -> int | None:
-    """Return the position, from 0, of the entry that differs; None if the logs agree.
+    """Return the position, from 0, of the first entry on which the logs differ, or None.
 
     The entry that violates agreement comes first, since the other node may have overwritten its
     own. Then come committed entries, because uncommitted ones also differ in correct runs.

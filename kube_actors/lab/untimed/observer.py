@@ -1,4 +1,4 @@
-"""Checks agreement and linearizability, step by step, without changing anything in place."""
+"""Checks agreement and linearizability after each step, with immutable state."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from enum import Enum
@@ -125,7 +125,7 @@ def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) 
 def check_invariants(
     invariants: Iterable[Callable[[Any], str | None]], state: Any
 ) -> Violation | None:
-    """Return the violation of the first invariant that describes one.
+    """Check the invariants in order, and return the first violation.
 
     Raises:
         LabError: An invariant raised an exception, or returned something other than a string.

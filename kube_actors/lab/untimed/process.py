@@ -135,7 +135,7 @@ class Driver:
             return _crashed(process), Output(error=problem)
 
     def key(self, process: Process) -> Hashable:
-        """Return a key that is equal for processes that behave alike, their disks aside."""
+        """Return a key that is equal for processes whose state, apart from the disk, is equal."""
         try:
             return (process.id, process.timers, freeze((process.node, process.writes)))
         except (LabError, RecursionError) as error:
@@ -195,7 +195,7 @@ class Driver:
 
 
 def _crashed(process: Process, kept_count: int = 0) -> Process:
-    """Return a process that has only its disk, with some of its unfinished writes."""
+    """Return a process after a crash: only its disk is left, with some of the unfinished writes."""
     kept, _ = split_at_crash(process.writes, kept_count)
     disk = (*process.disk, *(record for record, _ in kept))
     return evolve(process, node=None, timers=(), writes=(), disk=disk)

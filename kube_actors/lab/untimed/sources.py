@@ -13,8 +13,8 @@ NONCE_BITS: Final = 32
 class Draws(Random, Shared):
     """Random numbers that depend only on the node, or that repeat a recording.
 
-    A number of 32 bits or more counts as a nonce and is new every time. Other draws begin anew in
-    each handler, so that a random timeout does not make every state a new one.
+    A number of 32 bits or more counts as a nonce and is new every time. Other draws repeat the same
+    sequence in each handler, so that a random timeout does not make every state a new one.
 
     Attributes:
         nonces: How many nonces the current node has drawn in all its incarnations.

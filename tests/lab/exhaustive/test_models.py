@@ -13,7 +13,7 @@ from kube_actors.lab.models import MODELS
 
 
 class Grid(Model):
-    """Counts two numbers down, through -1 and -2, whose hashes are equal."""
+    """Counts two numbers down through -1 and -2, which have the same hash in Python."""
 
     def initial(self) -> Any:
         return 0, 0
@@ -63,7 +63,7 @@ def test_fingerprints_find_the_same_states_and_paths(monkeypatch: pytest.MonkeyP
 
 def test_colliding_hashes_keep_the_search_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     class Multiples(Grid):
-        """All multiples of the modulus have one hash."""
+        """A model whose states all have the same hash."""
 
         def steps(self, state: Any) -> Iterator[tuple[str, Any]]:
             if state[0] < 399 * sys.hash_info.modulus:
@@ -156,7 +156,7 @@ def test_invalid_model_or_argument_raises_a_descriptive_error(
         explore(type("Faulty", (Grid,), members), **arguments)
 
 
-def test_minus_one_and_minus_two_stay_apart_among_fingerprints(monkeypatch):
+def test_states_with_the_colliding_hashes_of_minus_one_and_minus_two_stay_distinct(monkeypatch):
     class Balance(Model):
         def initial(self):
             return 0, 0

@@ -21,7 +21,7 @@ from tests.lab.exhaustive.test_strategies import Announcer
 
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("name", ["abd", "multi-paxos"])
-def test_walk_in_place_stays_in_its_bounds_and_ends_as_the_stepper_does(name, seed):
+def test_walk_respects_its_bounds_and_reaches_the_same_state_as_the_stepper(name, seed):
     bounds = Bounds(3, 4, 2, 2, 2, ordered=seed % 2 == 0)
     stepper = Stepper(name, slow_disks=seed % 3 == 0)
     driver = stepper.machine.driver
@@ -42,7 +42,7 @@ def test_walk_in_place_stays_in_its_bounds_and_ends_as_the_stepper_does(name, se
 
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["abd/no-recovery", "multi-paxos/forgets-accepted"])
-def test_walks_find_what_a_node_forgets_in_a_crash(name):
+def test_walks_find_state_that_a_node_fails_to_persist(name):
     result = explore(name, walks=300)
     assert result.found_by_walk
     assert any(note.startswith("restart") for note in result.counterexample_notes)
@@ -67,7 +67,7 @@ def test_walks_reject_a_handler_that_is_not_deterministic():
 
 
 class FailsLate(Node):
-    """No search gets to its twentieth request before a walk does."""
+    """Fails at its twentieth request, which a random walk reaches before any search does."""
 
     excluded_faults = ("process",)
 

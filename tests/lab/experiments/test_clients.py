@@ -17,14 +17,14 @@ from kube_actors.lab.experiments.line_plots import draw_lines, numeric_axis
 
 
 class Server(Node):
-    """Replies at once."""
+    """A server that replies at once."""
 
     def on_request(self, out: Effects, request: Request) -> None:
         out.reply(request.id)
 
 
 class Rejecting(Node):
-    """Only node 1 serves."""
+    """A protocol in which every node but node 1 rejects requests."""
 
     def on_request(self, out: Effects, request: Request) -> None:
         if self.id == 1:
@@ -34,7 +34,7 @@ class Rejecting(Node):
 
 
 class Silent(Node):
-    """Only node 1 answers."""
+    """A protocol in which every node but node 1 ignores requests."""
 
     def on_request(self, out: Effects, request: Request) -> None:
         if self.id == 1:
@@ -90,7 +90,7 @@ def test_unserved_clients_show_in_every_format(
         {"rate_per_s": 20, "clients": 99},
     ],
 )
-def test_healthy_clients_get_no_remark(settings: dict[str, Any]) -> None:
+def test_results_have_no_failure_note_if_all_clients_are_served(settings: dict[str, Any]) -> None:
     results = run(Server, **settings)
     assert "failed_requests" not in results.to_table() + results.to_csv()
     assert not any(client.failed for client in results.rows[0].clients)
@@ -110,7 +110,7 @@ def test_client_that_waits_for_half_of_the_run_has_half_the_availability() -> No
     assert row.notes["latency_ms"] == "a client has 50 % availability"
 
 
-def test_failure_in_only_some_runs_names_their_number() -> None:
+def test_failure_note_counts_the_runs_in_which_a_client_was_not_served() -> None:
     served, unserved = ClientCounts(500, 0, 0, 1, 0, 100), ClientCounts(0, 0, 1, 0, 1, 0)
     runs = [[served, unserved], *[[served, served]] * 19]
     assert describe_failures(runs, False).startswith("1 of 2 clients never served in 1 of 20 runs")
@@ -168,7 +168,9 @@ def test_bad_open_loop_is_rejected(settings: dict[str, Any], message: str) -> No
         run(Server, **settings)
 
 
-def test_history_too_hard_to_check_names_the_rate(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_error_for_a_history_too_hard_to_check_names_the_request_rate(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("kube_actors.workloads.linearizable.CHECK_STEPS_MAX", 1)
     with pytest.raises(LabError, match=r"rate_per_s 300: .* check: false"):
         compare({**BASE, "protocol": "abd", "rate_per_s": 300, "keys": 1, "cas": 0})

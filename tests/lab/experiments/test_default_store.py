@@ -33,7 +33,7 @@ def values(results):
         ({"options": {"quorum": "flexible:4/2"}}, "options.quorum: .* there are 3 voters"),
     ],
 )
-def test_what_the_default_store_cannot_do_is_refused_by_name(change, error):
+def test_setting_that_the_default_store_does_not_support_is_rejected_by_name(change, error):
     with pytest.raises(LabError, match=error):
         Experiment.from_data(SMALL | change)
 
@@ -81,7 +81,7 @@ def test_clients_find_the_leader_of_the_default_store_and_wait_for_its_disk():
 
 
 @pytest.mark.system
-def test_table_tells_the_adapter_from_the_default_store():
+def test_table_distinguishes_a_lab_protocol_from_the_default_store():
     results = compare(SMALL | {"nodes": 1, "sweep": {"protocol": ["default", "raft"]}})
     assert [row.store for row in results.rows] == ["default store", "lab protocol raft"]
 

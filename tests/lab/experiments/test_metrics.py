@@ -13,7 +13,7 @@ from kube_actors.lab.experiments.elections import ElectionTimer
 
 
 class Echo(Node):
-    """Replies after a round trip to the next node; request 3 takes two."""
+    """Replies after a round trip to the next node; the third request takes two round trips."""
 
     def on_request(self, out: Effects, request: Request) -> None:
         out.send(self.id % 3 + 1, (request.id, 3 if request.id == 3 else 1))

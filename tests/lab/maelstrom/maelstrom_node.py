@@ -1,4 +1,4 @@
-"""A lin-kv node. Requests go to the node that its argument names, or else stay where they are."""
+"""A lin-kv node that forwards requests to the node in its argument, or else serves them."""
 
 import json
 import os

@@ -86,7 +86,9 @@ def test_generated_faults_are_supported_and_disk_faults_are_not(tmp_path):
         ("write", 0, [], []),
     ],
 )
-def test_only_a_definite_error_decides_a_request(function, code, replies, rejections):
+def test_indefinite_error_leaves_the_outcome_of_a_request_unknown(
+    function, code, replies, rejections
+):
     out = Effects(Random(0))
     answer(out, Request(1, function), {"type": "error", "code": code})
     assert (out.replies, out.rejections) == (replies, rejections)

@@ -20,7 +20,7 @@ def remembers(nodes):
 
 
 class Hasty(Node):
-    """Node 1 writes a record each second, and tells node 2 at once; node 2 counts the news."""
+    """Node 1 writes a record each second and notifies node 2 before the sync; node 2 counts."""
 
     invariants = (remembers,)
 

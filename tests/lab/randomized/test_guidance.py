@@ -92,7 +92,7 @@ def test_finding_of_a_variant_replays_from_the_printed_command(monkeypatch, tmp_
 
 
 def verdict(node, *entries, nodes=3, last_election_s=0.0):
-    """Return the violation of a run, and its excuse."""
+    """Return the violation of a run, and the reason, if any, why it does not count."""
     settings = faults.RunSetup(
         nodes=nodes, duration_s=2, link_s=0.005, think_s=0.1, recovery_s=2, catch_up=True
     )

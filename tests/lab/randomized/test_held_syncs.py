@@ -46,7 +46,7 @@ def swarm_of(node):
 @pytest.mark.parametrize(
     ("broken", "correct"), [(HastyPaxos, MultiPaxos), (HastyZab, Zab), (HastyAbd, Abd)]
 )
-def test_a_held_sync_shows_an_own_vote_that_counts_too_early(broken, correct):
+def test_held_sync_exposes_a_leader_that_counts_its_own_vote_before_the_sync(broken, correct):
     swarm, protocol = swarm_of(broken), load_protocol(broken)
     mixes = ((seed, swarm.draw_mix(seed)) for seed in range(120))
     held = ((seed, mix) for seed, mix in mixes if mix.rotation and mix.rotation.hold_s)
@@ -90,7 +90,7 @@ def test_a_protocol_that_excludes_slow_disks_gets_no_held_or_slow_sync():
     assert not {"disk-hold", "disk-slow"} & {*injected}
 
 
-def test_some_moving_minorities_have_a_disk_that_is_slower_than_a_round_trip():
+def test_some_rotations_have_a_disk_that_is_slower_than_a_round_trip():
     mixes = [mix for mix in map(swarm_of(MultiPaxos).draw_mix, range(100)) if mix.rotation]
     slow = [
         fault.delay_s / mix.overrides.link_s

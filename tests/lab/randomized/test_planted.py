@@ -1,4 +1,4 @@
-"""The bugs of the recall benchmark are real, whatever the fault generator finds."""
+"""Each bug of the recall benchmark really breaks its protocol, shown without the search."""
 
 import re
 from importlib import import_module
@@ -43,7 +43,9 @@ SEEDS = {
 @pytest.mark.system
 @pytest.mark.parametrize("number", range(15))
 @pytest.mark.parametrize("half", HALVES)
-def test_a_witness_breaks_the_flawed_protocol_but_not_the_correct_one(half, number) -> None:
+def test_known_failing_steps_break_the_flawed_protocol_but_not_the_correct_protocol(
+    half, number
+) -> None:
     bug = bugs(half)[number]
     witnesses = import_module(f"benchmarks.lab.planted.{half}_witnesses")
     witness = getattr(witnesses, re.sub(r"\B([A-Z])", r"_\1", bug.__name__).lower())

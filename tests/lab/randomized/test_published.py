@@ -1,4 +1,4 @@
-"""The bugs from issue trackers and papers are real, whatever the search finds."""
+"""Each bug from issue trackers and papers really breaks its protocol."""
 
 import re
 from importlib import import_module
@@ -16,7 +16,7 @@ BUGS = [bug for half in HALVES for bug in bugs(half, published.__name__)]
 
 @pytest.mark.system
 @pytest.mark.parametrize("bug", BUGS)
-def test_a_witness_breaks_the_flawed_protocol_but_not_the_correct_one(bug) -> None:
+def test_known_failing_steps_break_the_flawed_protocol_but_not_the_correct_protocol(bug) -> None:
     witnesses = import_module(f"{bug.__module__}_witnesses")
     witness = getattr(witnesses, re.sub(r"\B([A-Z])", r"_\1", bug.__name__).lower())
     assert witness(bug.__base__) is None

@@ -32,7 +32,7 @@ QUIET = Setup(clients=0, duration_s=3.05, link_s=lambda *_: 0.01, disk_s=lambda 
 
 
 class Probe(Node):
-    """Sends to all and writes ten times a second, and shows what it sees as its log."""
+    """Broadcasts and writes ten times a second, and reports its inputs as its log."""
 
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
         self.seen: list[tuple[Any, ...]] = [("start", out.now_s, len(records))]

@@ -149,7 +149,7 @@ def test_calibration_finds_the_messages_that_announce_a_decision(name, kinds) ->
     assert calibrate(load_protocol(name), Setup()).announcements == kinds
 
 
-def test_share_of_compare_and_set_is_drawn_only_if_the_protocol_has_it_and_it_is_open() -> None:
+def test_share_of_compare_and_set_is_randomized_only_if_supported_and_not_fixed() -> None:
     def shares(node, setup):
         swarm = Swarm(node, PROFILE, setup, (), ())
         return {swarm.draw_mix(seed).overrides.cas for seed in range(20)}

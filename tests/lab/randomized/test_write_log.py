@@ -52,7 +52,9 @@ def texts(recording: Recording, kind: str) -> list[str]:
         ),
     ],
 )
-def test_the_recording_has_the_fate_of_each_record(fault, fields, fates, losses) -> None:
+def test_recording_shows_whether_each_record_became_durable_or_was_lost(
+    fault, fields, fates, losses
+) -> None:
     recording = record(fault, **fields)
     writes = [event for event in recording.events if event.kind == "write"]
     assert [write.data["fate"] for write in writes] == fates.split()
@@ -61,7 +63,7 @@ def test_the_recording_has_the_fate_of_each_record(fault, fields, fates, losses)
     assert Recording.from_json_lines(recording.to_json_lines()) == recording
 
 
-def test_a_reply_is_named_and_a_broken_repr_is_not_an_error() -> None:
+def test_write_log_names_an_early_reply_and_tolerates_a_broken_repr() -> None:
     class Broken(str):
         __slots__ = ()
 
@@ -86,7 +88,7 @@ def test_lab_run_names_the_lost_records_as_text(tmp_path: Path) -> None:
 
 
 @pytest.mark.system("chromium")
-def test_a_long_run_opens_at_its_lost_records() -> None:
+def test_report_of_a_long_run_opens_at_the_lost_records() -> None:
     text = html.render(record("crash", 500.5), title="", command="", opens_at_fault=True)
     expect.set_options(timeout=120_000)
     with sync_playwright() as driver:

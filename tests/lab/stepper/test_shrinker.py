@@ -43,7 +43,7 @@ def test_shrinking_keeps_only_the_causes_of_the_same_exception() -> None:
 
 
 @pytest.mark.parametrize("steps_max", [0, 40, 80])
-def test_spent_budget_leaves_a_trace_with_the_violation(steps_max: int) -> None:
+def test_shrinking_that_runs_out_of_budget_still_returns_a_failing_trace(steps_max: int) -> None:
     group = relayed().shrink(steps_max=steps_max)
     assert "KeyError" in str(group.violation)
     assert len(group.trace.steps) > 4

@@ -20,7 +20,9 @@ from tests.lab.randomized.forgetful import NASTY, Hasty
         ),
     ],
 )
-def test_each_write_has_its_fate(steps: list[str], fates: str, losses: list[str]) -> None:
+def test_page_shows_whether_each_write_became_durable_or_was_lost(
+    steps: list[str], fates: str, losses: list[str]
+) -> None:
     stepper = Stepper(Hasty, 2, slow_disks=True)
     for step in [*["timeout 1 write"] * 3, "sync 1", *steps]:
         stepper.step(step)

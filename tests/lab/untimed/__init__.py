@@ -1,1 +1,1 @@
-"""Tests of the lab's system."""
+"""Tests of the untimed model that the search and the stepper share."""

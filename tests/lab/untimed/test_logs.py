@@ -1,4 +1,4 @@
-"""The entry at which a view of the logs opens."""
+"""Which log entry a report or a page shows first."""
 
 from kube_actors.invariants import Violation
 from kube_actors.lab import Status

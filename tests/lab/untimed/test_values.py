@@ -1,4 +1,4 @@
-"""Any plain state is copied, compared and shown without help from its class."""
+"""A node's state is copied, compared and shown without any support from its class."""
 
 import dataclasses
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -101,7 +101,7 @@ def test_values_are_shown_without_defaults_and_addresses() -> None:
 
 @pytest.mark.parametrize("base", [list, dict, set, deque])
 @pytest.mark.parametrize("body", [{}, {"__slots__": ("first",)}])
-def test_attributes_of_a_subclass_of_a_container_count(base, body):
+def test_attributes_of_a_container_subclass_are_copied_and_compared(base, body):
     kind = type("Votes", (base,), body)
     one, same, other = kind(), kind(), kind()
     one.first, same.first, other.first = 1, 1, 2
