@@ -88,6 +88,10 @@ class CampaignOptions:
         except* KeyboardInterrupt:
             self.interrupt()
 
+    def finish_without_totals(self) -> None:
+        """Note that the command has printed its own result, which has no totals of faults."""
+        self._is_finished = True
+
     def end_interrupted(self) -> None:
         """Raise Abort if it was interrupted. If no run had ended, the report and JSON say that."""
         if not self.interrupted:

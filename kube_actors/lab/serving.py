@@ -10,7 +10,7 @@ from typing import Any, Final, cast
 import anyio
 
 from kube_actors.actor import Actor, ActorError, Blob, Delivery, TcpNetwork, Tls, message
-from kube_actors.consensus import Node, NodeDriver, Protocol, Request
+from kube_actors.consensus import LabError, Node, NodeDriver, Protocol, Request
 from kube_actors.raft import Entry
 from kube_actors.replicated import Group, join, node_name, open_disk
 from kube_actors.serialization.values import ValueCodec
@@ -84,12 +84,19 @@ class NodeActor(NodeDriver):
 
     def send(self, target: int, message: object) -> None:
         """Send a message to a peer."""
-        encoded = Blob(self._codec.encode(message))
+        encoded = Blob(self._encode("a message", message))
         self.actor.tell(node_name(target), PeerMessage(self.node.id, encoded))
 
     def encode_record(self, record: object) -> Entry:
         """Return the next entry of the disk's log."""
-        return Entry(next(self._indexes), 1, cast(bytes, EntryData(self._codec.encode(record), ())))
+        encoded = self._encode("a record", record)
+        return Entry(next(self._indexes), 1, cast(bytes, EntryData(encoded, ())))
+
+    def _encode(self, kind: str, value: object) -> bytes:
+        try:
+            return self._codec.encode(value)
+        except TypeError as error:
+            raise LabError(f"{kind} of {type(self.node).__name__} is not data: {error}") from None
 
     async def save(self, entries: Sequence[Entry]) -> None:
         """Append to the disk's log."""

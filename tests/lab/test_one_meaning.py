@@ -436,3 +436,16 @@ def test_some_seeds_of_a_leaderless_protocol_only_reorder_messages_and_read_ofte
     assert [(mix.background[0].name, mix.overrides.reads) for mix in mixes] == [
         ("straggler", 0.7)
     ] * 3
+
+
+def test_run_warns_of_a_scheduled_fault_that_never_finds_its_target(tmp_path):
+    schedule = tmp_path / "kill.json"
+    fault = {"at_s": 0.5, "fault": "kill", "targets": ["leader"]}
+    schedule.write_text(json.dumps({"format": 1, "faults": [fault]}))
+
+    def output(protocol):
+        words = ["lab", "run", protocol, "--runs=1", "--duration=2", f"--schedule={schedule}"]
+        return CliRunner().invoke(main, words).output
+
+    assert "warning: scheduled faults were withheld" in output("abd")
+    assert "withheld" not in output("raft")

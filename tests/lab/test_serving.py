@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from kube_actors.actor import ActorError
 from kube_actors.cli import main
-from kube_actors.lab import Node, Registers, Rejected, connect, load_protocol, serve
+from kube_actors.lab import LabError, Node, Registers, Rejected, connect, load_protocol, serve
 from kube_actors.store.disk import DiskError
 from tests.ports import free_ports
 
@@ -180,6 +180,22 @@ def test_lab_serve_answers_lab_request(tmp_path):
                 1,
                 "error: the protocol supports only read, write",
             )
-            assert send_request("write")[0] == 2
+            assert send_request("cas", "null", "8") == send_request("cas", "7", "8")
+            assert send_request("write")[0] == send_request("write", "null")[0] == 2
         finally:
             node.kill()
+
+
+@pytest.mark.parametrize("effect", ["message", "record"])
+async def test_a_value_that_is_not_data_is_a_plain_error(tmp_path, effect):
+    def on_start(self, out, records):
+        if effect == "message":
+            out.send(2, object())
+        else:
+            out.write(object(), None)
+
+    protocol = load_protocol(type("Opaque", (Node,), {"on_start": on_start}))
+    peers = [f"127.0.0.1:{port}" for port in free_ports(2)]
+    with pytest.raises(LabError, match=f"a {effect} of Opaque is not data"):
+        async with serve(protocol, node=1, peers=peers, data_dir=tmp_path):
+            pass

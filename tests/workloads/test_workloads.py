@@ -94,14 +94,16 @@ def test_a_queue_is_drained_at_the_end_and_must_have_lost_nothing():
     assert len(drained) > 20
 
 
-def test_a_queue_that_never_empties_is_not_claimed_as_checked():
+def test_a_queue_that_never_empties_fails_and_is_not_claimed_as_checked():
     def on_request(self, out, request):
         out.reply(
             request.id, request.apply(dict(self.state) if request.value is None else self.state)
         )
 
     node = variant(Unreplicated, on_request=on_request)
-    assert "queue without a complete drain" in run(node, "queue", nodes=1).evidence.checked
+    outcome = run(node, "queue", nodes=1)
+    assert "queue without a complete drain" in outcome.evidence.checked
+    assert "never reached the end" in outcome.violation.text
 
 
 def test_final_reads_wait_for_slow_gossip_and_ask_every_node():

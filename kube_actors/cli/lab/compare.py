@@ -54,7 +54,17 @@ def compare(
 
         chosen, jobs = campaign.seeds if campaign.seeds_given else None, campaign.jobs or 1
         definition = lab.Experiment.read(experiment, protocols)
-        results = lab.compare(definition, seeds=chosen, jobs=jobs, on_run=show)
+        rows: list[Row] = []
+        with campaign.until_interrupt():
+            results = lab.compare(
+                definition, seeds=chosen, jobs=jobs, on_run=show, on_row=rows.append
+            )
+    if campaign.interrupted:
+        if rows:
+            _print(lab.Results(definition.title, len(chosen or definition.seeds), rows))
+        echo(f"stopped after {len(rows)} of {len(definition.points)} rows; no file was written")
+        campaign.finish_without_totals()
+        return
     is_violated = _print(results)
     if files["csv"] is not None:
         write_output(files["csv"], results.to_csv(), output_kinds.RESULTS_CSV)

@@ -30,6 +30,9 @@ def _tls(files: TlsFiles) -> "Tls | None":
     return mutual_tls(*files) if files else None
 
 
+_VALUE = click.IntRange(-(2**63), 2**63 - 1)
+
+
 def _run(main: Callable[[], Any]) -> None:
     import anyio
 
@@ -81,25 +84,31 @@ def serve(
 
 @click.command()
 @click.argument("function", type=click.Choice(["read", "write", "cas"]))
-@click.argument("values", nargs=-1, type=click.IntRange(-(2**63), 2**63 - 1))
+@click.argument("values", nargs=-1)
 @_group_options
 @click.option("--key", default=0, type=click.IntRange(0, 2**63 - 1), help="The register.")
 def request(
     *,
     function: str,
-    values: tuple[int, ...],
+    values: tuple[str, ...],
     node: int,
     peers: str,
     tls: TlsFiles,
     plain: bool,
     key: int,
 ) -> None:
-    """Send read, write VALUE or cas EXPECTED VALUE to a node, and print the result as JSON."""
+    """Send read, write VALUE or cas EXPECTED VALUE to a node, and print the result as JSON.
+
+    EXPECTED is null for a register that was never written.
+    """
     from kube_actors import lab
 
     if len(values) != ("read", "write", "cas").index(function):
         raise click.UsageError("expected read, write VALUE or cas EXPECTED VALUE")
-    expected, value = (None, None, *values)[-2:]
+    expected_text, value_text = ("", "", *values)[-2:]
+    is_empty = function != "cas" or expected_text in ("none", "null")
+    expected = None if is_empty else _VALUE(expected_text)
+    value = _VALUE(value_text) if values else None
 
     async def main() -> None:
         name = "client" if tls else ""

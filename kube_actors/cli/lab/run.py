@@ -172,6 +172,13 @@ def _warnings(summary: "Summary", clients: int | None) -> Iterator[str]:
     if clients == 0 and summary.evidence.checked <= {"exception"}:
         yield "without clients, invariants or a log, only exceptions were checked"
     yield from summary.unchecked
+    checked = summary.evidence.checked
+    for name in sorted(checked):
+        workload, _, missing = name.partition(" without ")
+        if missing and workload not in checked:
+            yield f"every run of {workload} ended without {missing}, so a loss may be unseen"
+    if count := summary.evidence.withheld:
+        yield f"scheduled faults were withheld {count:,} times: no node matched their targets"
     if stalled := summary.stalled:
         listed = ", ".join(map(str, stalled[:10])) + ", …" * (len(stalled) > 10)
         yield f"no request completed after the faults had ended in these seeds: {listed}"
@@ -181,7 +188,10 @@ def _print_finding(finding: "Counterexample") -> None:
     from kube_actors.lab.randomized import faults_of
 
     entries = faults_of(finding.schedule)
-    count = f"Its faults, shrunk from {len(faults_of(finding.original))} to {len(entries)}:"
+    before = len(faults_of(finding.original))
+    count = f"Its faults, shrunk from {before} to {len(entries)}:"
+    if before == len(entries):
+        count = "Its faults:"
     echo("", count if entries else "It needs no fault.")
     shown = entries
     if len(entries) > _LINES_MAX + 1:

@@ -101,7 +101,7 @@ class Searcher:
             self.is_exact &= visited.is_exact
             for holds, number in search.examples.items():
                 self._add_example(model, holds, _steps_at(model, search.path(number)))
-        served = self._record_replies(model)
+            served = self._record_replies(model)
         if search.violation:
             steps = _steps_at(model, search.path(search.violation[0]))
             self._record_violation(model, steps, search.stall)

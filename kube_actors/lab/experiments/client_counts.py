@@ -40,6 +40,11 @@ class Span:
         """Return the index of the window that is nearest to a time."""
         return min(max(int((time_s - self.begin_s) / self.window_s), 0), self.windows - 1)
 
+    def within(self, from_s: float, until_s: float) -> range:
+        """Return the indexes of the windows that lie completely between two times."""
+        first = math.ceil((from_s - self.begin_s) / self.window_s)
+        return range(first, self.windows if until_s >= self.end_s else self.window(until_s))
+
 
 @frozen
 class ClientCounts:
@@ -75,11 +80,11 @@ class ClientCounts:
 def count_requests(
     attempts: Sequence[Attempt], span: Span, served: set[int], is_open_loop: bool
 ) -> ClientCounts:
-    """Count one client's requests in one run; ``served`` has the windows with any client's reply.
+    """Count one client's requests in one run; ``served`` has the windows without an outage.
 
     An outage of the client lasts from the sending of a failed request to its next reply.
     """
-    replies = [one for one in attempts if one.outcome == "ok" and one.ended_s <= span.end_s]
+    replies = [each for each in attempts if each.outcome == "ok" and each.ended_s <= span.end_s]
     fastest_s = min((reply.ended_s - reply.sent_s for reply in replies), default=0)
     patience_s = fastest_s + min(span.window_s, (span.end_s - span.begin_s) / 2)
     counts = Counter[str]()
@@ -142,7 +147,7 @@ def add_runs(runs: Iterable[Sequence[ClientCounts]]) -> tuple[ClientCounts, ...]
 
 def describe_unserved(runs: Sequence[Sequence[ClientCounts]]) -> str:
     """Say how many clients were never served, and in how many runs; "" if all were served."""
-    unserved = [count for run in runs if (count := sum(one.unserved_runs for one in run))]
+    unserved = [count for run in runs if (count := sum(client.unserved_runs for client in run))]
     if not unserved:
         return ""
     bound = "up to " if len(set(unserved)) > 1 else ""
@@ -165,7 +170,7 @@ def describe_failures(
     if not gravest and max(availabilities) - min(availabilities) >= _AVAILABILITY_GAP_MIN:
         gravest = f"a client has {min(availabilities):.0f} % availability"
     percent_min = _FAILED_PERCENT_MIN[is_open_loop]
-    if not gravest and all(100 * one.failed <= percent_min * one.ended for one in clients):
+    if not gravest and all(100 * each.failed <= percent_min * each.ended for each in clients):
         return ""
     ended = sum(client.ended for client in clients)
     failed = {

@@ -23,7 +23,13 @@ from kube_actors.lab.experiments.definition import (
     Point,
 )
 from kube_actors.lab.experiments.elections import ElectionTimer
-from kube_actors.lab.experiments.metrics import Sample, explain_gap, find_metric, summarize
+from kube_actors.lab.experiments.metrics import (
+    Sample,
+    describe_withheld,
+    explain_gap,
+    find_metric,
+    summarize,
+)
 from kube_actors.lab.experiments.results import Results, Row
 from kube_actors.lab.randomized import Outcome, Packet, Simulation, Watcher, check_determinism
 from kube_actors.workloads import Undecided
@@ -37,6 +43,7 @@ def compare(
     seeds: Sequence[int] | None = None,
     jobs: int = 1,
     on_run: Callable[[int, int], None] = lambda done, total: None,
+    on_row: Callable[[Row], None] = lambda row: None,
 ) -> Results:
     """Run every point of an experiment with every seed.
 
@@ -45,6 +52,7 @@ def compare(
         seeds: Replaces the experiment's seeds.
         jobs: The number of processes. It does not change the results.
         on_run: Called after each run, with the number done and the total.
+        on_row: Called with each row as soon as its runs have ended.
 
     Returns:
         One row per point. A run with a violation is left out of the metrics and listed in its row.
@@ -79,6 +87,7 @@ def compare(
                 measured[seed] = result
                 on_run(len(rows) * len(run_seeds) + len(measured), len(points) * len(run_seeds))
             rows.append(_row(experiment, point, measured))
+            on_row(rows[-1])
     return Results(experiment.title, len(run_seeds), tuple(rows), experiment.plot)
 
 
@@ -89,6 +98,7 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
     protocol, store = DEFAULT_STORE, "default store"
     if isinstance(point.protocol, Protocol):
         protocol, store = point.protocol.node.__name__, f"lab protocol {point.protocol.name}"
+    withheld = describe_withheld(samples)
     return Row(
         point.labels or {"protocol": protocol},
         {name: find_metric(name)(samples) for name in experiment.metrics},
@@ -100,11 +110,12 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
         {
             name: note
             for name in (*experiment.metrics, *PLOTTED_SAMPLES)
-            if (note := explain_gap(name, samples, is_open_loop))
+            if (note := explain_gap(name, samples, is_open_loop) or withheld)
         },
         store if point.cluster else "",
         add_runs(runs),
         describe_failures(runs, is_open_loop),
+        withheld,
     )
 
 
@@ -203,7 +214,8 @@ class _Meter(Watcher):
             for operation in outcome.operations
             if operation.client < setup.clients  # The others make the final reads.
         )
-        return summarize(attempts, self._elections, setup, span, self._messages, self._bytes)
+        sample = summarize(attempts, self._elections, setup, span, self._messages, self._bytes)
+        return evolve(sample, withheld=outcome.evidence.withheld)
 
 
 def encoded_size(value: Any) -> int:

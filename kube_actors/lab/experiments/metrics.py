@@ -3,8 +3,8 @@
 import math
 import re
 import statistics
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, pairwise
 from typing import Final
 
 from attrs import Factory, evolve, frozen
@@ -37,6 +37,7 @@ class Sample:
         bytes: Their size.
         clients: What became of each client's requests.
         cluster: The ``CLUSTER_METRICS``; infinite if a value could not be measured.
+        withheld: The number of scheduled faults that found no target.
     """
 
     latency: Sequence[float]
@@ -49,6 +50,7 @@ class Sample:
     bytes: int
     clients: Sequence[ClientCounts]
     cluster: Mapping[str, float] = Factory(dict)
+    withheld: int = 0
 
 
 def summarize(
@@ -73,6 +75,10 @@ def summarize(
     # Replies that were on their way when the warm-up ended do not show that the group serves.
     times_s = [reply_s for reply_s, _ in replies] if latency else []
     served = set(map(span.window, times_s))
+    gaps = list(pairwise([begin_s, *times_s, end_s]))
+    if setup.rate_per_s:
+        gaps = list(_waits(gaps, chain.from_iterable(by_client)))
+        served = set(range(span.windows)).difference(*(span.within(*gap) for gap in gaps))
     clients = [count_requests(own, span, served, bool(setup.rate_per_s)) for own in by_client]
     return Sample(
         latency=latency,
@@ -80,12 +86,32 @@ def summarize(
         election=elections.finish(max((sent_s for _, sent_s in replies), default=0)),
         duration_s=end_s - begin_s,
         availability=statistics.mean([client.availability for client in clients] or [0.0]),
-        downtime_ms=1000
-        * max(later - earlier for earlier, later in pairwise([begin_s, *times_s, end_s])),
+        downtime_ms=1000 * max((later - earlier for earlier, later in gaps), default=0),
         messages=messages,
         bytes=size,
         clients=clients,
     )
+
+
+def _waits(
+    gaps: Iterable[tuple[float, float]], attempts: Iterable[Attempt]
+) -> Iterator[tuple[float, float]]:
+    """Shorten each gap between replies to the part after a client has asked for service.
+
+    Under an open-loop load a group may be idle, which is no outage.
+    """
+    pending = sorted(attempts, key=lambda attempt: attempt.sent_s, reverse=True)
+    for earlier_s, later_s in gaps:
+        while pending and pending[-1].ended_s <= earlier_s:
+            pending.pop()
+        if pending and pending[-1].sent_s < later_s:
+            yield max(earlier_s, pending[-1].sent_s), later_s
+
+
+def describe_withheld(samples: Sequence[Sample]) -> str:
+    """Say in how many runs a scheduled fault found no target; "" if that never happened."""
+    count = sum(sample.withheld > 0 for sample in samples)
+    return f"fault withheld in {count} of {len(samples)} runs" if count else ""
 
 
 Metric = Callable[[Sequence[Sample]], Estimate]

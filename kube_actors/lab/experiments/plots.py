@@ -176,7 +176,7 @@ def _distributions(
     for index, (text, colour) in enumerate(reversed(notes)):
         placement = {"xycoords": "axes fraction", "textcoords": "offset points", "ha": "right"}
         panel.annotate(text, (1, 0), (-3, 6 + 10 * index), color=colour, size=8, **placement)
-    panel.set_xlabel(f"{name.removesuffix('_cdf')} time (ms)")
+    panel.set_xlabel("latency (ms)" if name == "latency_cdf" else "election time (ms)")
     panel.set_ylabel("cumulative %")
     panel.set_xlim(left=0)
     panel.set_ylim(0, 101)

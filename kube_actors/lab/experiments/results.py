@@ -30,6 +30,7 @@ class Row:
         store: On a cluster, ``default store`` or ``lab protocol NAME``; otherwise empty.
         clients: What became of each client's requests, over all runs without a violation.
         failed_requests: A summary of the clients' failures; empty if they are negligible.
+        withheld_faults: Says in how many runs a scheduled fault found no target, if in any.
     """
 
     labels: Mapping[str, str]
@@ -40,6 +41,7 @@ class Row:
     store: str = ""
     clients: Sequence[ClientCounts] = field(default=(), repr=False)
     failed_requests: str = ""
+    withheld_faults: str = ""
 
 
 @frozen
@@ -56,7 +58,11 @@ class Results:
 
     def _text_columns(self, row: Row) -> dict[str, str]:
         """Return a row's last cells by column. A column that is empty in every row is left out."""
-        columns = {"failed_requests": "failed_requests", "measured_on": "store"}
+        columns = {
+            "failed_requests": "failed_requests",
+            "withheld_faults": "withheld_faults",
+            "measured_on": "store",
+        }
         return {
             column: getattr(row, name)
             for column, name in columns.items()
@@ -78,8 +84,8 @@ class Results:
     def to_csv(self) -> str:
         """Return CSV with the columns NAME, NAME_low and NAME_high for each metric.
 
-        The column ``failed_requests`` follows if a row has some. On a cluster, the last column is
-        ``measured_on``, the row's ``store``.
+        The columns ``failed_requests`` and ``withheld_faults`` follow if a row has any. On a
+        cluster, the last column is ``measured_on``, the row's ``store``.
         """
         text = io.StringIO()
         first = self.rows[0]
@@ -110,6 +116,7 @@ class Results:
                 ],
                 "notes": {name: note for name, note in row.notes.items() if name in row.metrics},
                 "failed_requests": row.failed_requests,
+                "withheld_faults": row.withheld_faults,
                 "clients": [asdict(client) for client in row.clients],
                 **({"store": row.store} if row.store else {}),
             }

@@ -5,10 +5,11 @@
 process. A ``Watcher`` sees every event of a run.
 """
 
+from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.campaign import Counterexample, Summary, run_seeds
 from kube_actors.lab.randomized.clients import Operation
 from kube_actors.lab.randomized.overrides import faults_of
-from kube_actors.lab.randomized.recorder import Replay, check_determinism, replay
+from kube_actors.lab.randomized.recorder import Replay, replay
 from kube_actors.lab.randomized.schedules import GENERATED, random_schedule
 from kube_actors.lab.randomized.setup import ROUTES, Setup
 from kube_actors.lab.randomized.shrinker import shrink

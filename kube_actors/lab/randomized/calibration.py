@@ -9,7 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.consensus import Effects, Protocol, Request, Status
 from kube_actors.faults import Crash, Entry, Partition, RunSetup, Schedule
-from kube_actors.lab.randomized.recorder import check_determinism
+from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Simulation, simulate
 from kube_actors.lab.randomized.sizes import PROBE_SEED, Sizes, summarize

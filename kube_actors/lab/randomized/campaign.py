@@ -26,13 +26,14 @@ from kube_actors.consensus import LabError, Protocol
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.lab.guards import SharedState
-from kube_actors.lab.randomized.abstraction import FAMILIES
+from kube_actors.lab.randomized.abstraction import FAMILIES, Step
+from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.calibration import calibrate
 from kube_actors.lab.randomized.mix import Mix
 from kube_actors.lab.randomized.nemesis import Trial, run_mix
 from kube_actors.lab.randomized.overrides import faults_of, overrides_of, with_overrides
 from kube_actors.lab.randomized.promises import CATCH_UP, LASTING_CUT, REASONS, unpromised
-from kube_actors.lab.randomized.recorder import Replay, check_determinism, replay
+from kube_actors.lab.randomized.recorder import Replay, replay
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.shrinker import SHRINK_S, Shrinker
 from kube_actors.lab.randomized.simulator import ATTEMPTS_PER_NODE, simulate
@@ -299,23 +300,14 @@ class _Campaign:
         return _Task(seed, mix)
 
     def run(self, task: _Task) -> _Result:
-        """Make one run in a worker and summarize it.
-
-        The campaign's first run is also checked for determinism, and so is each run that changes
-        another global or class variable.
-        """
+        """Make one run in a worker and summarize it."""
         began_s = time.process_time()
         node = self._protocol.node
-        seed = task.seed
         with _rare_collections():
             trial = self._trial(task)
         outcome = trial.outcome
         operations = trial.outcome.operations
-        changed = self._shared.changed()
-        is_first = seed == self._seeds[0] and not task.is_variant
-        if is_first or not self._harmless.issuperset(changed):
-            check_determinism(self._protocol, seed, trial.schedule, self._setup, self._shared)
-            self._harmless.update(changed)
+        self._audit(task, trial)
         served = [operation for operation in operations if operation.outcome == "ok"]
         healed_s = max((entry.end_s for entry in faults_of(trial.schedule)), default=0.0)
         last_s = max((operation.invoked_s for operation in served), default=-1.0)
@@ -337,6 +329,19 @@ class _Campaign:
             cpu_s=time.process_time() - began_s,
         )
 
+    def _audit(self, task: _Task, trial: Trial) -> None:
+        """Check the first run for determinism and shared state, and each run that does more.
+
+        A run does more if it changes another global or class variable, or if a node handles
+        another kind of message, such as a snapshot that only some faults call for.
+        """
+        steps = (step for _, step in trial.states if isinstance(step, Step))
+        features = {*self._shared.changed(), *(step.cause for step in steps)}
+        is_first = task.seed == self._seeds[0] and not task.is_variant
+        if is_first or not self._harmless.issuperset(features):
+            check_determinism(self._protocol, task.seed, trial.schedule, self._setup, self._shared)
+            self._harmless.update(features)
+
     def record(self, task: _Task, result: _Result) -> None:
         """Add a run's result to the summary, and its states to the corpus."""
         summary = self.summary
@@ -345,7 +350,7 @@ class _Campaign:
         summary.evidence.add(result.evidence)
         summary.seeds += not task.is_variant
         summary.variants += task.is_variant
-        self._variant_steps += result.steps * task.is_variant
+        self._variant_steps += result.steps if task.is_variant else 0
         summary.steps += result.steps
         summary.completed += result.served.total()
         summary.cpu_s += result.cpu_s

@@ -4,6 +4,7 @@ In a closed loop each client sends a request, waits for its outcome or a timeout
 open loop the requests arrive at a given rate.
 """
 
+from collections import Counter
 from collections.abc import Callable
 from random import Random
 from typing import Final, Protocol, TypeVar
@@ -27,6 +28,8 @@ __all__ = ["Clients", "Operation"]
 BACKOFF_S: Final = 0.01
 _DRAIN_STEP_S: Final = 0.001
 """Lets time pass during a drain, even if every latency is 0."""
+_REDELIVERIES_MAX: Final = 100
+"""A queue may deliver an element again, but a queue that does so this often never removes it."""
 _PROBES: Final = 20
 _QUIET_S: Final = 0.5
 _Result = TypeVar("_Result")
@@ -157,7 +160,7 @@ class Clients:
             self._service.end_s = self._service.now_s
 
     def _missing_final_read(self) -> Violation | None:
-        """Return a violation if a final read timed out, or if all were rejected.
+        """Return a violation if a final read timed out, all were rejected, or a drain never ends.
 
         A protocol that does not promise to recover is exempt.
         """
@@ -168,10 +171,22 @@ class Clients:
             text = f"node/{first.node} neither answers nor rejects a final {first.request}"
         elif self._final and all(read.outcome == "rejected" for read in self._final):
             text = "every node rejects the final reads"
+        elif repeated := self._describe_endless_drain():
+            text = repeated
         else:
             return None
         when = f"{self._settle_s:g} s after the faults and the load have ended"
         return Violation("convergence", f"{text}, {when}", self._service.now_s)
+
+    def _describe_endless_drain(self) -> str:
+        """Describe an unfinished drain that keeps returning the same element; otherwise ""."""
+        if not self._is_undrained():
+            return ""
+        results = Counter(repr(read.result) for read in self._final if read.outcome == "ok")
+        element, count = max(results.items(), key=lambda item: item[1], default=("", 0))
+        if count < _REDELIVERIES_MAX:
+            return ""
+        return f"the final reads returned {element} {count:,} times and never reached the end"
 
     def _arrive(self, arrivals: Random) -> None:
         """Send an open loop's next request, unless the final reads have begun."""
@@ -274,7 +289,7 @@ def _mix(setup: Setup, node: type[Node]) -> Mix:
     reads, cas = setup.reads, setup.cas if "cas" in node.functions else 0.0
     listed = {*node.functions} & {"read", "write", "cas"}
     if listed and is_register(node, setup.workload):
-        reads = 1.0 if listed == {"read"} else reads * ("read" in listed)
+        reads = 1.0 if listed == {"read"} else (reads if "read" in listed else 0.0)
         cas = cas if "write" in listed else 1 - reads
     return Mix(setup.keys, reads, cas)
 

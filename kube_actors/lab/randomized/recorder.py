@@ -1,6 +1,5 @@
-"""Replays a run in detail: for the HTML report, for the stepper, and to check determinism."""
+"""Replays a run in detail: for the HTML report and for the stepper."""
 
-import re
 import shlex
 from collections import Counter
 from random import Random
@@ -9,9 +8,9 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.campaign import Recording
-from kube_actors.consensus import Effects, LabError, Protocol, Request, Status, is_local, locate
+from kube_actors.consensus import Effects, Protocol, Request, Status, is_local
 from kube_actors.faults import Schedule
-from kube_actors.lab.guards import SharedState
+from kube_actors.lab.randomized.audit import stable_repr
 from kube_actors.lab.randomized.overrides import overrides_of
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Outcome, Simulation
@@ -19,7 +18,6 @@ from kube_actors.lab.randomized.write_log import WriteLog
 from kube_actors.lab.untimed import first_conflict, show_entry
 from kube_actors.simulation.protocol import ActiveFault, Packet, Watcher, message_kind
 
-_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _TEXT_MAX: Final = 160
 _LOG_COLUMNS: Final = 12
 
@@ -69,82 +67,6 @@ def replay(
     outcome = simulation.run(schedule, recorder)
     recorder.finish(outcome)
     return Replay(outcome, recorder.recording, recorder.trace())
-
-
-def check_determinism(
-    protocol: Protocol,
-    seed: int,
-    schedule: Schedule,
-    setup: Setup,
-    shared: SharedState | None = None,
-) -> None:
-    """Run a seed twice. Raises LabError if a handler's effects differ, or nodes share state.
-
-    ``shared`` must have been captured before the protocol's first run, because this run may write
-    the same values as an earlier run.
-    """
-
-    def run(audit: _Audit) -> list[str]:
-        Simulation(protocol, seed, setup, overrides_of(schedule)).run(schedule, audit)
-        return audit.effects
-
-    start = SharedState(protocol.node)
-    shared = shared or start
-    effects = run(_Audit(seed, None))
-    with start.isolated(from_start=True):
-        run(_Audit(seed, effects))
-    with shared.isolated() as problem:
-        if problem:
-            try:
-                run(_Audit(seed, effects, shared))
-            except LabError:
-                raise LabError(problem) from None
-
-
-def _stable_repr(value: object) -> str:
-    return _ADDRESS.sub("", repr(value))
-
-
-class _Audit(Watcher):
-    """Compares effects with those of an earlier run, and each message with what was sent."""
-
-    def __init__(
-        self, seed: int, expected: list[str] | None, reset: SharedState | None = None
-    ) -> None:
-        self._shared = reset
-        self._seed = seed
-        self._expected = iter(expected or ())
-        self._sent: dict[Packet, tuple[str, object]] = {}
-        self._handler: object = None
-        self.effects: list[str] = []
-
-    def on_sent(self, packet: Packet) -> None:
-        if packet.original is None:
-            self._sent[packet] = (_stable_repr(packet.message), self._handler)
-
-    def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        """Raise LabError if a sent message was mutated, or effects differ between the runs."""
-        if isinstance(cause, Packet) and cause in self._sent:
-            text, sender = self._sent.pop(cause)
-            if text != _stable_repr(cause.message):
-                raise LabError(
-                    f"{locate(sender)} sent {text[:_TEXT_MAX]}, which was changed afterwards: "
-                    "nodes must not share objects, so send a copy or an immutable value"
-                )
-        self._handler = handler
-        if self._shared:
-            self._shared.reset()
-        text = _stable_repr((out.sends, out.timers, out.writes, out.replies, out.rejections))
-        self.effects.append(text)
-        if (expected := next(self._expected, text)) != text:
-            pairs = enumerate(zip(text, expected, strict=False))
-            offset = next((index for index, (new, old) in pairs if new != old), 0)
-            near = slice(max(offset - 40, 0), offset + 40)
-            raise LabError(
-                f"{locate(handler)} is not deterministic: in two runs of seed {self._seed}, step "
-                f"{len(self.effects)} gave …{expected[near]}… and then …{text[near]}…; use only "
-                "out.random and out.now_s, and keep no state outside the node"
-            )
 
 
 class _RecordedRandom(Random):
@@ -323,6 +245,6 @@ class _Recorder(Watcher):
             step, now_s = self._simulation.steps, self._simulation.now_s
             received_s = None if fate in ("lost", "cut") else now_s
             kind = message_kind(packet.message)
-            text = _stable_repr(packet.message)[:_TEXT_MAX]
+            text = stable_repr(packet.message)[:_TEXT_MAX]
             self.recording.message(step, packet.sent_s, *ends, received_s, kind, text, fate)
         return "{}"

@@ -12,6 +12,7 @@ from kube_actors.consensus import LabError, Protocol
 from kube_actors.faults import Entry, Schedule
 from kube_actors.invariants import Violation
 from kube_actors.lab.guards import SharedState
+from kube_actors.lab.randomized.audit import check_determinism
 from kube_actors.lab.randomized.mix import Mix
 from kube_actors.lab.randomized.nemesis import run_mix
 from kube_actors.lab.randomized.overrides import (
@@ -20,7 +21,6 @@ from kube_actors.lab.randomized.overrides import (
     overrides_of,
     with_overrides,
 )
-from kube_actors.lab.randomized.recorder import check_determinism
 from kube_actors.lab.randomized.setup import Setup
 from kube_actors.lab.randomized.simulator import Outcome, simulate
 from kube_actors.lab.randomized.swarm import rounded

@@ -80,7 +80,7 @@ class Sizes:
         if minority.problem and not problems[5]:
             self.warnings.append(f"a run with three of five nodes down saw {minority.problem}")
         if minority.has_written and not problems[5]:
-            problems[5] = "two nodes complete a write"
+            problems[5] = "a write complete while three nodes were down"
         return self._working_groups(problems)
 
     def takes_keys(self) -> bool:

@@ -114,12 +114,15 @@ class Stepper:
         )
         if not subject.has_local_messages:
             stepper._begin(evolve(stepper.subject, has_local_messages=False))
+        advice = ""
+        if source is not None:
+            advice = "; if the protocol was changed, search it again for a new trace"
         with guarded(stepper.machine):
             for index, step in enumerate(trace.steps):
                 try:
                     stepper.step(step)
                 except LabError as error:
-                    raise trace.error(index, str(error)) from error
+                    raise trace.error(index, f"{error}{advice}") from error
         return stepper
 
     # Steps.

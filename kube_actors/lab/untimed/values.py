@@ -240,7 +240,9 @@ def show(value: Any, depth: int = 8) -> str:
         fields = dict(zip(kind._fields, value, strict=True))
     elif isinstance(value, list | tuple | deque):
         items = ", ".join(show(item, inner_depth) for item in value)
-        return f"({items})" if kind is tuple else f"[{items}]"
+        if kind is tuple:
+            return f"({items},)" if len(value) == 1 else f"({items})"
+        return f"[{items}]"
     elif _is_atom(kind) or (slots := _slots(kind)) is None:
         name = getattr(value, "__qualname__", kind.__name__)
         text = repr(value)

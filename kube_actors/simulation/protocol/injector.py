@@ -84,10 +84,13 @@ class Injector:
 
     def on_missing_target(self, entry: faults.Entry) -> None:
         """Let a fault that names a role wait until there is a leader."""
+        self.evidence.withheld += 1  # The run may end while the fault waits.
         if entry.for_s is None or self.simulator.now_s + _LEADER_POLL_S < entry.end_s:
-            self.simulator.after(_LEADER_POLL_S, self.inject, entry)
-        else:
-            self.evidence.withheld += 1
+            self.simulator.after(_LEADER_POLL_S, self._retry, entry)
+
+    def _retry(self, entry: faults.Entry) -> None:
+        self.evidence.withheld -= 1
+        self.inject(entry)
 
     def admit(self, active: ActiveFault) -> bool:
         """Return False to withhold a fault. An override may also narrow its nodes or links."""

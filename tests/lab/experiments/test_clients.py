@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli.command import main
 from kube_actors.lab import Effects, Estimate, LabError, Node, Request, Results, Row, compare
-from kube_actors.lab.experiments import ClientCounts
+from kube_actors.lab.experiments import ClientCounts, measurement
 from kube_actors.lab.experiments.client_counts import describe_failures
 from kube_actors.lab.experiments.line_plots import draw_lines, numeric_axis
 
@@ -200,3 +200,45 @@ def test_plot_of_latency_against_throughput_names_partial_points(tmp_path: Path)
     run(Server, sweep=sweep, plot=plot).plot(tmp_path / "plot.svg")
     texts = set(ElementTree.parse(tmp_path / "plot.svg").getroot().itertext())
     assert {"throughput (replies/s)", "partial: clients never served", "_$x^$"} <= texts
+
+
+def test_idle_time_under_an_open_loop_is_no_outage():
+    metrics = ["availability_%", "downtime_ms"]
+    light = {"rate_per_s": 1, "duration_s": 20, "metrics": metrics}
+    [healthy] = run(Server, **light).rows
+    assert value(healthy, "availability_%") == 100
+    assert value(healthy, "downtime_ms") < 20
+    faults = [{"at_s": 6, "for_s": 10, "fault": "kill", "targets": ["node/*"]}]
+    [stopped] = run(Server, **light, faults=faults).rows
+    assert 40 < value(stopped, "availability_%") < 65
+    assert 7000 < value(stopped, "downtime_ms") < 13000
+
+
+def test_fault_without_a_target_shows_in_every_format():
+    faults = [{"at_s": 1.2, "fault": "kill", "targets": ["leader"]}]
+    settings = {"faults": faults, "seeds": "0..0", "metrics": ["availability_%"]}
+    results = run("epaxos", **settings)
+    for text in (results.to_table(), results.to_csv(), results.to_json()):
+        assert "fault withheld in 1 of 1 runs" in text
+    assert "withheld" in results.rows[0].notes["availability_%"]
+    assert "withheld" not in run("raft", **settings).to_table()
+
+
+def test_interrupted_command_prints_its_finished_rows_and_writes_no_file(tmp_path, monkeypatch):
+    measure = measurement._measure
+
+    def interrupt_second_row(point, *arguments):
+        if point.setup.nodes == 5:
+            raise KeyboardInterrupt
+        return measure(point, *arguments)
+
+    monkeypatch.setattr(measurement, "_measure", interrupt_second_row)
+    experiment, table = tmp_path / "sizes.yaml", tmp_path / "sizes.csv"
+    experiment.write_text("seeds: 0..0\nduration_s: 0.5\nsweep: {nodes: [3, 5]}\n")
+    words = ["lab", "compare", str(experiment), "--jobs=1", f"--csv={table}"]
+    result = CliRunner().invoke(main, words)
+    assert result.exit_code != 0
+    assert "\n| 3 " in result.output
+    assert "stopped after 1 of 2 rows" in result.output
+    assert "no fault" not in result.output
+    assert not table.exists()
